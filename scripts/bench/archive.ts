@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TempCluster } from '../lib/cluster.js';
-import { cpuTimeMs, residentMb, timeMs, waitFor } from '../lib/process.js';
+import { cpuTimeMs, residentMb, timeMs } from '../lib/process.js';
 import { startArchiver, startBackupCommand } from './archiver.js';
 import { connectPool, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
