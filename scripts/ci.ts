@@ -10,6 +10,7 @@ import type { JsonTestResults } from 'vitest/node';
 import { exitWithUsage } from './lib/options.js';
 
 const REPORTERS = ['default', 'json', './test/support/failure-reporter.ts'];
+const SMOKE_TEST = 'integration/smoke.test.ts';
 const SLOWEST_FILES = 20;
 const reportDir = process.argv[2] ?? exitWithUsage('.ci/run', 'The report directory is missing.');
 const ltsDir = process.argv[3] ?? exitWithUsage('.ci/run', 'The Node.js directory is missing.');
@@ -52,11 +53,11 @@ function runTier(tier: string, ...filters: string[]): void {
     fileTimes.push({ path: relative('.', name), seconds: (endTime - startTime) / 1000 });
 }
 
-runTier('test', 'smoke.test.ts');
+runTier('test', SMOKE_TEST);
 process.env.PATH = `${newestDir}${delimiter}${process.env.PATH}`;
-runTier('test', 'smoke.test.ts');
-process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
 runTier('test');
+process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
+runTier('test', SMOKE_TEST);
 // This tier starts thousands of processes, which all compile the same modules.
 process.env.NODE_COMPILE_CACHE = join(reportDir, 'compile-cache');
 runTier('test:integration');
