@@ -322,7 +322,6 @@ export default class Import extends ClientCommand<typeof Import> {
     const input = await this.#openInput();
     const { checkRecords, importRecords } = await import('../src/tools/migrate/import.js');
     const { afterLibraries } = await import('../src/tools/migrate/libraries.js');
-    const { readClusterVersion } = await import('../src/tools/migrate/target.js');
     const { database, from } = this.flags;
     const pass = (
       onUnsupported: ReadOptions['onUnsupported'],
@@ -334,14 +333,12 @@ export default class Import extends ClientCommand<typeof Import> {
       onOmitted: this.#reportOmission,
     });
     const { keys, bytes } = await this.withClient(async (client) => {
-      const clusterVersion = await readClusterVersion(client);
       const checking = pass(this.#failUnlessSkipping, () => undefined);
       if (from === undefined)
         await withTransferProgress('checking', (report) =>
           checkRecords(input({ ...checking, onChecked: report }), {
             ...checking,
             database,
-            clusterVersion,
             report,
           }),
         );
@@ -349,7 +346,7 @@ export default class Import extends ClientCommand<typeof Import> {
       const importing = pass(this.#skip, (code) => libraries.push(code));
       const records = afterLibraries(client, libraries, input(importing));
       return withTransferProgress('importing', (report) =>
-        importRecords(client, records, { ...importing, database, clusterVersion, report }),
+        importRecords(client, records, { ...importing, database, report }),
       );
     });
     const skipped = this.#skipped;

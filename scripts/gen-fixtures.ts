@@ -34,7 +34,7 @@ const CLOCK_SHIFT_MS = Date.UTC(2025, 0, 1) - Date.now();
 const EXPIRY_MS = Date.UTC(2200, 0, 1);
 /** Enough for a tree with several leaves in every collection type. */
 const ELEMENTS = 400;
-/** Over 32 KiB, which needs cluster version 10. */
+/** Over 32 KiB, so that its cell holds only a prefix. */
 const LONG_MEMBER = 'm'.repeat(33_000);
 /** The key prefixes of the data that is flushed to the store, and of the data only in the WAL. */
 const PHASES = ['stored', 'logged'] as const;

@@ -2,7 +2,6 @@ import { stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { Args, Flags } from '@oclif/core';
 import { isUnfinished, restoreInProgress } from '../../src/api/backup.js';
-import { CLEARS_RECORDS_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
 import { RkvError } from '../../src/api/errors.js';
 import { MAX_USER_DATABASE } from '../../src/api/limits.js';
 import { ClientCommand } from '../../src/cli/client-command.js';
@@ -270,10 +269,6 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
         load,
         (error) => isRefusal(error) || error.details.hint !== undefined,
       );
-      if (prepared.clusterVersion < CLEARS_RECORDS_CLUSTER_VERSION)
-        this.note(
-          'warning: nodes that run 1.0.0-rc.2 keep their idempotency records for up to an hour',
-        );
       await this.#report(backup, prepared, { kind: 'full', keys: null }, input.point);
     });
   }

@@ -37,11 +37,6 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     find: " && message.kind !== 'append'",
     replace: '',
   }),
-  mutant('the promise is too short for older leaders', 'keeps the longer promise', {
-    file: PROMISES,
-    find: 'return mayHaveOldLeaders ?',
-    replace: 'return false ?',
-  }),
   mutant('the promise drops an early pre-vote', 'delays failover by no more than the promise', {
     file: 'src/raft/election.ts',
     find: '> 0 || isVoteWithheld(core)',
@@ -90,18 +85,12 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   }),
   mutant('the setting is ignored', 'once leases are turned off', {
     file: LEASE,
-    find: 'this.#deps.usesLeases() &&',
-    replace: '',
+    find: 'this.#deps.usesLeases()',
+    replace: 'true',
   }),
-  mutant(
-    'the cluster version is ignored',
-    'while the cluster version is held',
-    { file: LEASE, find: '>= LEASE_CLUSTER_VERSION', replace: '>= 0' },
-    { file: 'src/cluster/router/shard-request.ts', find: ' || isLeaseTooNew', replace: '' },
-  ),
   mutant('an upgrade turns it on', 'are off in an upgraded cluster', {
     file: 'src/node/limits.ts',
-    find: 'bootstrapVersion >= LEASE_CLUSTER_VERSION',
+    find: 'bootstrapVersion >= STORED_VERSIONS.leasesByDefault',
     replace: 'true',
   }),
   mutant('linearizable reads rely on it', 'no read that guards a write', {

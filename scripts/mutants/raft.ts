@@ -106,8 +106,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/local-state.ts',
-        find: 'bootEnds?.[boot] ?? storage.log.lastFrame',
-        replace: 'storage.log.lastFrame',
+        find: 'recordedEnds[boot] ?? log.lastFrame',
+        replace: 'log.lastFrame',
       },
     ],
     caughtBy: [

@@ -135,17 +135,6 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     caughtBy: [queueTest('in arrival order'), scenario('wait for a shared intent')],
   },
   {
-    name: 'shared locks: the cluster version is ignored',
-    edits: [
-      {
-        file: 'src/api/cluster-versions.ts',
-        find: 'SHARED_INTENT_CLUSTER_VERSION = 10',
-        replace: 'SHARED_INTENT_CLUSTER_VERSION = 9',
-      },
-    ],
-    caughtBy: [scenario('shared intents at once')],
-  },
-  {
     name: 'shared locks: they hold up no backup or restore',
     edits: [
       {

@@ -17,7 +17,7 @@ export interface BackupManifest {
   readonly keys: number;
   /** Includes password hashes. */
   readonly users: readonly UserRecord[];
-  /** The lowest cluster version that can hold the data. 1.0.0-rc.2 and earlier do not set it. */
+  /** The lowest cluster version that can hold the data. Backups of format 3 may lack it. */
   readonly clusterVersion?: number | undefined;
 }
 

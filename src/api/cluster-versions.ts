@@ -15,117 +15,33 @@
  * @see docs/compatibility.md
  * @see Pebble's format_major_version.go, for the idea of one list
  */
-import { MAX_SMALL_MEMBER_BYTES } from './limits.js';
 
-/**
- * The version of 1.0.0-rc.2. The metadata of a new cluster starts at this version, so that different
- * builds can bootstrap together.
- */
-export const MIN_CLUSTER_VERSION = 9;
+/** The version of 1.0.0-rc.4. Data directories and peers below it are refused. */
+export const MIN_CLUSTER_VERSION = 11;
 const MAX_CLUSTER_VERSION = 12;
 /** The range of cluster versions that this build supports. */
 export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
+/** The advice for a cluster below `MIN_CLUSTER_VERSION`. */
+export const FINISH_UPGRADE_HINT = `finish an upgrade to 1.0.0-rc.4 first: run it on every node, without --hold-cluster-version, until cluster.version in 'rkv status -o json' is ${MIN_CLUSTER_VERSION}`;
 
-// Version 10, released in 1.0.0-rc.3.
+/** Versions below or at the minimum that stored state still depends on. None of them may change. */
+export const STORED_VERSIONS = {
+  /**
+   * The version in a new cluster's first metadata, which every release must write identically. It is
+   * also that of a data directory before its bootstrap, and the `bootstrapVersion` if none is recorded.
+   */
+  initial: 9,
+  /** From this `bootstrapVersion`, `leaderLeases: auto` means on. */
+  leasesByDefault: 10,
 
-/**
- * JSON documents, their commands, and ACL rules that name them. An older node can decode neither the
- * documents nor the recorded replies. `description` names the feature in `needsClusterVersion`.
- */
-export const JSON_DOCUMENTS = { clusterVersion: 10, description: 'the JSON type' } as const;
+  // The gates below change how the metadata log applies. Every such log starts at `initial`, so they
+  // remain in use when it is replayed, and in a new cluster until all its nodes have registered.
 
-/** Members and hash fields that are longer than `MAX_SMALL_MEMBER_BYTES`. */
-export const LARGE_MEMBERS = {
-  clusterVersion: 10,
-  description: `a field or member of over ${MAX_SMALL_MEMBER_BYTES} bytes`,
+  /** Jobs choose their targets by `domainOverlap`, which respects the `host` label. */
+  hostLabel: 10,
+  /** A replace job also removes the replicas on other lost disks. */
+  severalLostDisks: 11,
 } as const;
-
-/**
- * RKV.ATOMIC. It stores nothing new, so it also runs below this version unless a node is on
- * `missingInRelease`. Only the release's name identifies such a node, because a newer one that holds
- * the cluster version registers the same range of versions.
- */
-export const ATOMIC_COMMAND = { clusterVersion: 10, missingInRelease: '1.0.0-rc.2' } as const;
-
-/**
- * Log entries with writes have entry version 10, at which an older replica stops. An entry version has
- * the number of the cluster version that allows it.
- */
-export const ENTRY_VERSION_10_CLUSTER_VERSION = 10;
-
-/** Backups have format 4. Only its number is new, which makes an older release refuse newer data. */
-export const BACKUP_FORMAT_4_CLUSTER_VERSION = 10;
-
-/** Every leader clears its idempotency records in a restore. Below this version, the CLI warns. */
-export const CLEARS_RECORDS_CLUSTER_VERSION = 10;
-
-/** Short leader leases. Every voter keeps the promise that they rely on (`PROMISE_MS`). */
-export const LEASE_CLUSTER_VERSION = 10;
-
-/** Shared locks. An intent can end with `sharedKeys`, which an older replica cannot read. */
-export const SHARED_INTENT_CLUSTER_VERSION = 10;
-
-/** The output of `redis.log`. An older node would take a `logMessage` for an `auditMessage`. */
-export const LOG_MESSAGE_CLUSTER_VERSION = 10;
-
-/** CLIENT LIST, KILL and UNBLOCK across nodes. Every node serves the call `clientCommand`. */
-export const PEER_CALL_CLUSTER_VERSION = 10;
-
-/** The metadata records which drains belong to a resize. */
-export const DRAINED_BY_CLUSTER_VERSION = 10;
-
-/** Jobs choose their targets by `domainOverlap`, which respects the `host` label. */
-export const HOST_LABEL_CLUSTER_VERSION = 10;
-
-/** A cluster that is created with `shards: auto` has one shard, for any number of nodes. */
-export const SINGLE_SHARD_CLUSTER_VERSION = 10;
-
-/** Merges may leave nodes without replicas. An older metadata leader would split again to use them. */
-export const SPARE_NODES_CLUSTER_VERSION = 10;
-
-// Version 11, released in 1.0.0-rc.4.
-
-/** The metadata commands `cordon-node` and `uncordon-node`, which an older replica cannot apply. */
-export const CORDON_CLUSTER_VERSION = 11;
-
-/** A replace job also removes the replicas on other lost disks, which changes how the metadata log applies. */
-export const SEVERAL_LOST_DISKS_CLUSTER_VERSION = 11;
-
-/**
- * The call `delays`, and `slow` in node heartbeats. An older leader would not know that a node is
- * slow, and would return the leadership to it.
- */
-export const SLOW_NODE_CLUSTER_VERSION = 11;
-
-/** Node heartbeats list the replicas that are behind in applying their log, and transfers wait for them. */
-export const APPLY_LAG_CLUSTER_VERSION = 11;
-
-/** A snapshot's header has the sender's compression ratio, by which the receiver admits it. */
-export const COMPRESSION_RATIO_CLUSTER_VERSION = 11;
-
-/** The call `announceSubscribers`, which lets publishers skip nodes without subscribers. */
-export const PRESENCE_CLUSTER_VERSION = 11;
-
-/** The answer to `invalidateScripts` lists the disconnected nodes, whose cache leases need no wait. */
-export const DISCONNECTED_NODES_CLUSTER_VERSION = 11;
-
-/** The response to a forwarded request can end with the receiver's phases, for the slow log. */
-export const REMOTE_PHASES_CLUSTER_VERSION = 11;
-
-/** A blocking pop of many keys registers with `packConditions`, and their leaders check the keys. */
-export const PACKED_CONDITIONS_CLUSTER_VERSION = 11;
-
-/** Every leader reports low disk space when it grants a lock, so a coordinator can judge a script by its writes. */
-export const DISK_REPORT_CLUSTER_VERSION = 11;
-
-/** Adds `isLookup`, and `over-budget` as the answer to a short `lock` or `read-keys` of much cold data. */
-export const COLD_OPERATION_CLUSTER_VERSION = 11;
-
-/** Cross-shard reads in one round. Adds `reportsChanges` to `read-keys`. */
-export const ONE_ROUND_READ_CLUSTER_VERSION = 11;
-
-/** Cheaper locks on missing keys. Adds `unusedSince` to the answer to a `lock`. */
-export const UNUSED_SINCE_CLUSTER_VERSION = 11;
 
 // Version 12, not released yet.
 

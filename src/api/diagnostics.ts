@@ -31,7 +31,7 @@ export interface SlowlogEntry extends Pick<ClientStatus, 'node' | 'address' | 'n
   readonly command: readonly string[];
   readonly api: 'redis' | 'grpc' | 'http';
   /**
-   * Milliseconds by phase, such as `diskRead` or `fsync`. Empty for a node of 1.0.0-rc.3 or older.
+   * Milliseconds by phase, such as `diskRead` or `fsync`.
    *
    * @see docs/guide/runbook.md, "Why was a request slow?"
    */

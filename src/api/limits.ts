@@ -10,8 +10,6 @@ export const MAX_PATCHED_STRING_BYTES = 512 * 1024 * 1024;
 export const MAX_MEMBER_BYTES = MAX_VALUE_BYTES;
 /** A hash field and its value together, which must fit in one request, log entry and backup chunk. */
 export const MAX_FIELD_AND_VALUE_BYTES = MAX_VALUE_BYTES + 2 * 1024 * 1024;
-/** Longer members and hash fields need `LARGE_MEMBERS.clusterVersion`. */
-export const MAX_SMALL_MEMBER_BYTES = 32 * 1024;
 /** Room for the prefix or flags that a type adds to a user's member or value. */
 const ELEMENT_FRAMING_BYTES = 64;
 /** Size limits of a stored element's name and value, for commands, backups and restores alike. */

@@ -73,7 +73,7 @@ export const logMessage = (level: ScriptLogLevel, text: string): ChannelMessage 
   level,
 ];
 
-/** Adds the database to FLUSHDB. A node of 1.0.0-rc.2 omits it, and logs a whole payload as the action. */
+/** Adds the database to FLUSHDB. */
 export const auditPayload = (command: string, database: number): string =>
   command === 'flushdb' ? `${command} ${database}` : command;
 
@@ -171,7 +171,6 @@ export const fixedDoubleReply = (value: number): Reply => ({
 export const setReply = (items: readonly Reply[]): Reply => ({ kind: 'set', items });
 export const mapReply = (items: readonly Reply[]): Reply => ({ kind: 'map', items });
 export const pairsReply = (items: readonly Reply[]): Reply => ({ kind: 'pairs', items });
-/** Nodes can only exchange this reply from cluster version 10 on. */
 export const replyByProtocol = (resp2: Reply, resp3: Reply): Reply => ({
   kind: 'by-protocol',
   items: [resp2, resp3],

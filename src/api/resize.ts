@@ -3,7 +3,6 @@
  * Both steps are idempotent, so they can be repeated if their outcome is unknown.
  */
 import { effectiveReplicationFactor, MAX_META_VOTERS } from '../shard/bootstrap.js';
-import { DRAINED_BY_CLUSTER_VERSION } from './cluster-versions.js';
 import { RkvError, toRkvError } from './errors.js';
 import type { JobRequest, JobStatus } from './jobs.js';
 import { type ClusterStatus, groupName, type NodeStatus, type ShardStatus } from './status.js';
@@ -63,15 +62,12 @@ export async function drainSurplusNodes(
   const notes = [];
   if (request.drainOnly && staying.length < request.count)
     notes.push(`only ${staying.length} nodes stay, not ${request.count}`);
-  // Before that version, a manual drain looks like an abandoned resize, which a rollback must undo.
-  const isOriginKnown = status.cluster.version >= DRAINED_BY_CLUSTER_VERSION;
   for (const node of staying) {
     const { id, state, drainedBy } = node;
-    const mayBeDraining = state === 'draining' || state === 'down';
     if (!hasOrdinal(node)) notes.push(`node ${id} stays, because it has no ordinal`);
     else if (drainedBy === 'operator')
       notes.push(`node ${id} stays drained; to use it again: rkv node drain ${id} --undo`);
-    else if (isOriginKnown ? drainedBy === 'resize' : mayBeDraining) {
+    else if (drainedBy === 'resize') {
       await admin.undrainNode(id);
       if (state === 'draining') notes.push(`node ${id} accepts replicas again`);
     }

@@ -135,7 +135,7 @@ export interface NodeStatus {
   readonly id: number;
   /** `joining`: the node is being replaced, and has not reported from its new disk yet. */
   readonly state: 'up' | 'down' | 'draining' | 'joining';
-  /** What requested the node's drain, also if that is queued or the node is down. Needs cluster version 10. */
+  /** What requested the node's drain, also if that is queued or the node is down. */
   readonly drainedBy?: 'operator' | 'resize';
   /** Set while the node is cordoned for maintenance, also if it is down. */
   readonly cordoned?: boolean;
@@ -165,7 +165,7 @@ export interface NodeStatus {
   readonly tornTail?: { readonly segment: string; readonly offset: number };
   /** Set while free disk space is below the reserve and writes that add data are rejected. */
   readonly nearlyFull?: { readonly freeBytes: number; readonly reserveBytes: number };
-  /** Set while the node is much slower than its peers. Needs cluster version 11. */
+  /** Set while the node is much slower than its peers. */
   readonly slow?: Slowness;
   /** Milliseconds that the node's clock is ahead of the cluster's. Set beyond a second either way. */
   readonly clockSkewMs?: number;
@@ -278,7 +278,7 @@ export interface ClusterStatus {
     readonly health: 'ok' | 'degraded' | 'unavailable';
     /** ID for the next node that joins. IDs of removed nodes are never reused. */
     readonly nextNode: number;
-    /** When a backup was last completed, in Unix milliseconds, or 0 if none was. 1.0.0-rc.3 omits it. */
+    /** When a backup was last completed, in Unix milliseconds, or 0 if none was. */
     readonly lastBackupAt?: number;
     /** Present from the first `rkv backup create --follow` until `rkv backup unfollow`. */
     readonly archive?: ArchiveStatus;

@@ -336,7 +336,7 @@ export class AdminClient {
    * replaced while it is down. Resolves once it is safe to stop, in about a second. Idempotent.
    *
    * @throws {RkvError} `NOT_FOUND` for an unknown node; `CONFLICT` if a shard or the metadata group
-   *   depends on the node, or below cluster version 11; `OUTCOME_UNKNOWN` if the node may be
+   *   depends on the node; `OUTCOME_UNKNOWN` if the node may be
    *   cordoned, but is not yet safe to stop.
    */
   async cordonNode(node: number, options: AdminOptions = {}): Promise<void> {

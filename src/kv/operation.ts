@@ -132,7 +132,7 @@ export type Operation =
       readonly database: number;
       readonly options: ScanOptions;
       readonly includesExpired?: boolean;
-      /** The transaction's time, which decides what has expired. 1.0.0-rc.2 omits and ignores it. */
+      /** The transaction's time, which decides what has expired. */
       readonly asOf?: EpochMs;
       readonly buckets: BucketRange;
     }
@@ -180,7 +180,7 @@ export type Operation =
       readonly revision: Revision;
       readonly timeShiftMs: number;
       readonly isImport?: boolean;
-      /** Set in a second round, once every shard has closed its buckets. 1.0.0-rc.2 ignores it. */
+      /** Set in a second round, once every shard has closed its buckets. */
       readonly clearsIdempotencyRecords?: boolean;
       readonly items: readonly BucketItem[];
     }
@@ -234,9 +234,8 @@ export interface OperationResults {
     /** The shard's buckets, and a revision of the shard after which none of the keys has changed. */
     readonly changes?: BucketRange & { readonly changedAt: number };
   } | null;
-  /** 1.0.0-rc.2 omits and ignores the expiries of a scan or walk. */
-  'scan-keys': readonly [...ScanReply, expiries?: ListedExpiries];
-  'walk-keys': readonly [...WalkReply, expiries?: ListedExpiries];
+  'scan-keys': readonly [...ScanReply, expiries: ListedExpiries];
+  'walk-keys': readonly [...WalkReply, expiries: ListedExpiries];
   'count-keys': number;
   /** Null if the grant has been lost. */
   stage: { readonly logTime: EpochMs } | null;

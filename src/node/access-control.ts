@@ -1,7 +1,6 @@
 /** Connects access control to the metadata group, and creates the first administrator. */
 
-import { JSON_DOCUMENTS } from '../api/cluster-versions.js';
-import { needsClusterVersion, RkvError } from '../api/errors.js';
+import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { NO_USERS } from '../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
@@ -23,13 +22,6 @@ export async function readAdminPassword(options: Options): Promise<string | null
   throw new RkvError('USAGE', '--reset-admin-password requires --admin-password-file');
 }
 
-/** A node of 1.0.0-rc.2 could neither edit nor restore a user whose rules name JSON commands. */
-function checkJsonRule(rule: string, current: number): string | null {
-  const { clusterVersion, description } = JSON_DOCUMENTS;
-  const isTooNew = current < clusterVersion && /^[+-](@json$|json\.)/.test(rule);
-  return isTooNew ? needsClusterVersion(description, clusterVersion, current) : null;
-}
-
 export function startAccessControl(
   { clock, logger, auditLogger, dataDir, failure, nodeOptions, adminPassword }: NodeContext,
   cluster: ClusterContext,
@@ -46,7 +38,7 @@ export function startAccessControl(
     clock,
     logger: auditLogger,
     expectsUsers,
-    checkCommandRule: (rule) => checkCommandRule(rule) ?? checkJsonRule(rule, meta.clusterVersion),
+    checkCommandRule,
     onChanged() {
       for (const replica of raftStore.replicas.values()) replica.requests.writes?.returnRequests();
       longCommands.stopRevoked();

@@ -1,6 +1,5 @@
 /** Configures and starts the node's gRPC, RESP and HTTP servers. */
 
-import { PEER_CALL_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import type { ClusterContext } from '../cluster/context.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
@@ -272,8 +271,6 @@ function createNodeView(
     memoryStatus,
     isIsolated: () => !raftStore.heartbeats.quorumSeenRecently,
     async peerReplicas(nodes) {
-      // An older node ignores the call, so every INFO would wait for the timeout.
-      if (meta.clusterVersion < PEER_CALL_CLUSTER_VERSION) return [];
       const responses = await Promise.all(
         nodes.map((id) => requestReplicas(nodeId(id), null, PEER_STATS_TIMEOUT_MS)),
       );

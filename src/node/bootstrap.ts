@@ -8,15 +8,17 @@
  * because a node that disconnects may return with a different disk.
  */
 
+import { MIN_CLUSTER_VERSION, STORED_VERSIONS } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import { readIdentity, retireDataDir } from '../cluster/membership/data-dir.js';
+import { olderDirectoryError } from '../cluster/membership/identity-file.js';
 import { bootstrapClusterId, createInitialGroups } from '../cluster/membership/initial-groups.js';
-import { must } from '../common/assert.js';
+import { assert, must } from '../common/assert.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import { inheritStoredOptions } from '../config/options.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
-import { planCluster, requiredBootstrapVersion } from './bootstrap-plan.js';
+import { planCluster } from './bootstrap-plan.js';
 import { maxClusterVersion, type NodeContext } from './context.js';
 import type { Environment } from './environment.js';
 import { Joiner } from './joiner.js';
@@ -35,14 +37,20 @@ export async function bootstrapCluster(
   link: PeerLink,
 ): Promise<void> {
   const { self, dataDir, failure } = context;
+  const { bootstrap, options } = context.nodeOptions;
+  // For these options, 1.0.0-rc.2 created several shards, which this plan's shard would overlap. Only
+  // that release created such groups before recording the version.
+  const hadOtherPlan = options.shards === 'auto' && (bootstrap?.size ?? 1) > options.replicas;
+  const hasGroups = storage.log.restored.groups.size > 0;
+  if (hadOtherPlan && hasGroups && dataDir.identity.bootstrapVersion === undefined)
+    throw olderDirectoryError(options.dataDir, STORED_VERSIONS.initial);
+
   await waitForBootstrapNodes(context, link);
-  const required = requiredBootstrapVersion(context, storage.log);
-  const version = required ?? Math.min(maxClusterVersion(context), ...link.maxVersions.values());
-  // After a crash, the remaining groups must come from the same plan.
-  if (required !== null)
-    await dataDir.update({ bootstrapVersion: version, clusterVersion: version });
+  const version = Math.min(maxClusterVersion(context), ...link.maxVersions.values());
+  assert(version >= MIN_CLUSTER_VERSION, 'the handshake refuses older peers');
+  if (hadOtherPlan) await dataDir.update({ bootstrapVersion: version, clusterVersion: version });
   meta.bootstrapVersion = version;
-  const { groups, metadata } = planCluster(context, version);
+  const { groups, metadata } = planCluster(context);
   meta.adopt(metadata);
   await failure.race(createInitialGroups(self, groups, meta, storage.log, storage.state));
   // Files are written in order, so the peers' disk IDs are durable once this resolves.

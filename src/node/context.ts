@@ -65,4 +65,6 @@ export async function failAsRemoved({ self, dataDir, failure }: NodeContext): Pr
 
 /** The highest cluster version that this node agrees to. */
 export const maxClusterVersion = ({ nodeOptions, dataDir }: NodeContext): number =>
-  nodeOptions.options.holdClusterVersion ? dataDir.identity.clusterVersion : SUPPORTED_VERSIONS.max;
+  nodeOptions.options.holdClusterVersion
+    ? Math.max(dataDir.identity.clusterVersion, SUPPORTED_VERSIONS.min)
+    : SUPPORTED_VERSIONS.max;

@@ -1,6 +1,5 @@
 /** Cordons and uncordons a node, for the admin API. See docs/internals/sharding.md. */
 
-import { CORDON_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import { groupName } from '../api/status.js';
 import type { ClusterContext } from '../cluster/context.js';
@@ -61,23 +60,17 @@ export async function uncordonNode(
 ): Promise<void> {
   const { clock, metaClient } = cluster;
   const deadline = clock.monotonic() + timeoutMs;
-  // An existing cordon implies `CORDON_CLUSTER_VERSION`.
   if (!isCordoned(await readMetadataWithNode(cluster, node, deadline), node)) return;
   accepted(await metaClient.propose({ op: 'uncordon-node', node }, deadline - clock.monotonic()));
 }
 
 async function checkAndCordon(cluster: ClusterContext, node: number, deadline: number) {
-  const { clock, meta, metaClient, options } = cluster;
+  const { clock, metaClient, options } = cluster;
   // Healthy followers are briefly not replicating after a change of leader.
   const refuseAt = Math.min(clock.monotonic() + options.electionMs, deadline - 2 * POLL_MS);
   for (;;) {
     const observed = await observe(cluster, node, deadline);
-    const { clusterVersion, cordonedNodes: ifCordoned = [] } = observed.metadata;
-    if (Math.max(clusterVersion, meta.clusterVersion) < CORDON_CLUSTER_VERSION) {
-      const message = `cordons need cluster version ${CORDON_CLUSTER_VERSION}, but the cluster is at ${clusterVersion}`;
-      const hint = 'upgrade all nodes, and turn off holdClusterVersion';
-      throw new RkvError('CONFLICT', message, { hint });
-    }
+    const { cordonedNodes: ifCordoned = [] } = observed.metadata;
     const blocker = findDependentGroup(observed);
     if (blocker === null) {
       const command = { op: 'cordon-node', node, ifCordoned } as const;

@@ -3,7 +3,6 @@
  * Until then the node stays up, because its votes and logs may be needed.
  */
 
-import { SLOW_NODE_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { findRebuildBlocker } from '../cluster/membership/rebuild-approval.js';
@@ -70,9 +69,8 @@ export class DamageMonitor {
     const { logger, failure } = this.#context;
     const damage = await this.#findDamage();
     if (task.isStopped) return;
-    const { raftStore, meta } = this.#cluster;
-    raftStore.health.isStoreUnreadable =
-      isReadFailure(damage?.cause) && meta.clusterVersion >= SLOW_NODE_CLUSTER_VERSION;
+    const { raftStore } = this.#cluster;
+    raftStore.health.isStoreUnreadable = isReadFailure(damage?.cause);
     if (damage === null) {
       this.#report = undefined;
       this.#commits.clear();

@@ -5,7 +5,6 @@
 
 import {
   FLAPPING_LINK_CLUSTER_VERSION,
-  SLOW_NODE_CLUSTER_VERSION,
   SLOW_READS_CLUSTER_VERSION,
 } from '../api/cluster-versions.js';
 import { LARGE_TRANSFER_BYTES } from '../api/limits.js';
@@ -88,7 +87,6 @@ function readCounters({ clock, environment, metrics }: NodeContext, { storage }:
   };
 }
 
-/** Inactive below cluster version 11, except that it answers its peers. */
 export class DelayMonitor {
   readonly #context: NodeContext;
   readonly #raftStore: RaftStore;
@@ -125,7 +123,7 @@ export class DelayMonitor {
 
   start(): PeriodicTask {
     const round = async (): Promise<number> => {
-      if (this.#local.meta.clusterVersion >= SLOW_NODE_CLUSTER_VERSION) this.#check();
+      this.#check();
       return INTERVAL_MS;
     };
     return repeat(this.#context.clock, round, INTERVAL_MS);

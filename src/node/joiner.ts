@@ -6,7 +6,7 @@
  * always gets the same node ID.
  */
 
-import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
+import { FINISH_UPGRADE_HINT, SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
 import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
 import type { AssignedIdentity } from '../cluster/membership/data-dir.js';
 import type { Identity } from '../cluster/membership/identity-file.js';
@@ -61,6 +61,14 @@ export class Joiner {
       ...formerReplicas(metadata, node),
     ];
     const clusterVersion = commonVersion(metadata);
+    // A cluster admits any newer node, so this node is a member by now.
+    if (clusterVersion < SUPPORTED_VERSIONS.min) {
+      throw new RkvError(
+        'CONFLICT',
+        `the cluster is at version ${clusterVersion}, but this rkv supports versions from ${SUPPORTED_VERSIONS.min}`,
+        { hint: `run rkv node remove ${node}, and ${FINISH_UPGRADE_HINT}` },
+      );
+    }
     return { clusterVersion, clusterId, nodeId: nodeId(node), immutableOptions, seeds, former };
   }
 
@@ -163,7 +171,7 @@ export class Joiner {
       for await (const { endpoint, response } of this.#callSeeds(seeds, request, deadline)) {
         if (typeof response === 'string') reasons.push(response);
         else if (response.kind === 'member') {
-          if (response.member.rebuildBlocker === undefined) return checkVersion(response.member);
+          if (response.member.rebuildBlocker === undefined) return response.member;
           // Another seed may reach more nodes.
           unapproved = response.member;
         } else if (response.kind === 'refused') {
@@ -172,7 +180,7 @@ export class Joiner {
           else throw new RkvError(code, `${endpoint} rejected the join request: ${message}`);
         }
       }
-      if (unapproved !== null) return checkVersion(unapproved);
+      if (unapproved !== null) return unapproved;
       const pause = BACKOFF.equalJitterMs(failures, { below: random });
       if (clock.monotonic() + pause >= deadline) {
         const message = `could not join a cluster within ${timeoutMs} ms: ${reasons.join('; ')}`;
@@ -209,16 +217,4 @@ export class Joiner {
       }
     }
   }
-}
-
-/** A cluster admits any newer node, but its members would refuse this one's handshake. */
-function checkVersion(member: Membership): Membership {
-  const { clusterVersion } = member.metadata;
-  const { min } = SUPPORTED_VERSIONS;
-  if (clusterVersion >= min) return member;
-  throw new RkvError(
-    'CONFLICT',
-    `the cluster is at version ${clusterVersion}, but this rkv supports versions from ${min}`,
-    { hint: `join with the cluster's build, and run rkv node remove ${member.node} with it` },
-  );
 }

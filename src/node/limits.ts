@@ -1,6 +1,6 @@
 /** Derives the limits of the RaftStore and the transport from the node's options. */
 
-import { LEASE_CLUSTER_VERSION } from '../api/cluster-versions.js';
+import { STORED_VERSIONS } from '../api/cluster-versions.js';
 import { SLICE_MS } from '../common/steps.js';
 import { LOG_INDEX_BYTES_PER_ENTRY } from '../config/memory.js';
 import type { Options } from '../config/options.js';
@@ -13,7 +13,6 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
     tickMs: options.tickMs,
     heartbeatMs: options.heartbeatMs,
     electionMs: options.electionMs,
-    leaseReads: options.leaseReads,
     // A group must be stable before it quiesces or compares digests.
     quiesceMs: Math.max(options.quiesceMs, 2 * options.electionMs),
     digestIntervalMs: Math.max(options.digestEveryMs, options.electionMs),
@@ -48,14 +47,13 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
 
 /**
  * Resolves `leaderLeases`. An upgrade must not add a clock assumption that the operator has not accepted.
- * `bootstrapVersion` is never below `MIN_CLUSTER_VERSION`, so store this choice before dropping version 9.
  */
 export function usesLeases(
   { leaderLeases, leaseReads }: Options,
   bootstrapVersion: number,
 ): boolean {
   if (leaderLeases !== 'auto') return leaderLeases === 'on';
-  return leaseReads || bootstrapVersion >= LEASE_CLUSTER_VERSION;
+  return leaseReads || bootstrapVersion >= STORED_VERSIONS.leasesByDefault;
 }
 
 export function transportLimits(options: Options): TransportLimits {

@@ -299,15 +299,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   environment.observer?.watch?.(watch);
   const registration = new Registration(context, cluster, transport);
   const delayMonitor = new DelayMonitor(context, raftStore, local, messenger);
-  serveForwards(
-    messenger,
-    raftStore,
-    clock,
-    scheduler,
-    routing.forward,
-    routing.clusterVersion,
-    memory,
-  );
+  serveForwards(messenger, raftStore, clock, scheduler, routing.forward, memory);
   link.messenger = messenger;
   link.onJoin = (request) => handleJoinRequest({ ...cluster, dataDir: context.dataDir }, request);
   closers.push(async () => {
@@ -466,7 +458,7 @@ function localReport(
   { storage, diskSpace }: LocalState,
   memoryStatus: () => MemoryStatus,
   load: () => NodeReport['load'],
-): () => NodeReport {
+): () => Omit<NodeReport, 'conditions'> {
   const { self, nodeOptions, clock, environment } = context;
   const { options, labels, faults } = nodeOptions;
   const rates = new Rates(clock);

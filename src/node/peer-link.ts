@@ -4,7 +4,6 @@
  * loss.
  */
 
-import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import { PeerRejections, PeerValidator } from '../cluster/membership/peer-validator.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
@@ -12,7 +11,6 @@ import { createPrng } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';
 import type { PeerMessage, Transport, TransportHandler } from '../rpc/transport/transport.js';
 import { META_GROUP, type NodeId, nodeId } from '../shard/ids.js';
-import { requiredBootstrapVersion } from './bootstrap-plan.js';
 import { failAsRemoved, maxClusterVersion, type NodeContext } from './context.js';
 import { fenceNode } from './fence.js';
 import { transportLimits } from './limits.js';
@@ -78,8 +76,8 @@ export async function openPeerLink(
     // If this write fails, the next start adopts the version again.
     dataDir.update({ bootstrapVersion: version, clusterVersion }).catch(() => undefined);
   };
-  // The initial groups depend on the version. A node that has not registered may have yet to create
-  // them, and must use the version that this node used, even if both were upgraded in between.
+  // A node that has not registered may have yet to bootstrap. It must choose the version that this node
+  // chose, even if both were upgraded in between, or it would refuse older nodes that have joined since.
   const maxOfferedVersion = (): number =>
     dataDir.identity.bootstrapped && meta.metadata.nodes.some((node) => node.diskId === null)
       ? Math.max(meta.clusterVersion, dataDir.identity.clusterVersion)
@@ -151,12 +149,9 @@ export async function openPeerLink(
       earlierBoots: boots.slice(1),
       earlierBootEnds: boots.slice(1).map((boot) => bootEnds?.[boot] ?? 0),
       get versions() {
-        const required = requiredBootstrapVersion(context, storage.log);
-        if (required !== null) return { min: required, max: required };
-        return {
-          min: Math.max(meta.bootstrapVersion, SUPPORTED_VERSIONS.min),
-          max: maxOfferedVersion(),
-        };
+        // Peers store the minimum as their `bootstrapVersion`. Offering `MIN_CLUSTER_VERSION` would
+        // turn on leases in a cluster that began without them, so `checkPeer` refuses older peers.
+        return { min: meta.bootstrapVersion, max: maxOfferedVersion() };
       },
       get metadataAt() {
         return validator.metadataAt;

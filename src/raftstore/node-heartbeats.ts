@@ -8,7 +8,6 @@
  * After a stall, timers run before the heartbeats that have arrived meanwhile are read.
  */
 
-import { APPLY_LAG_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import type { Timer } from '../common/clock.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
@@ -392,8 +391,7 @@ export class NodeHeartbeats {
   #reportApplyLag(): Pick<NodeHeartbeat, 'behindGroups'> {
     const behindGroups: GroupId[] = [];
     for (const [group, replica] of this.#replicas) if (replica.isBehind) behindGroups.push(group);
-    if (behindGroups.length === 0) return {};
-    return this.#context.clusterVersion() >= APPLY_LAG_CLUSTER_VERSION ? { behindGroups } : {};
+    return behindGroups.length > 0 ? { behindGroups } : {};
   }
 
   #ledGroups(): NodeHeartbeat['ledGroups'] {

@@ -4,7 +4,6 @@
  * before offering it to Raft.
  */
 
-import { COMPRESSION_RATIO_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep } from '../common/clock.js';
@@ -155,9 +154,7 @@ export class SnapshotManager {
       // leader.
       if (replica.view().term !== term) throw new Error(NOT_LEADER);
       if (replica.quarantined) throw new Error('this replica is quarantined');
-      const hasRatio =
-        store.tables?.isPatched &&
-        this.#context.clusterVersion() >= COMPRESSION_RATIO_CLUSTER_VERSION;
+      const hasRatio = store.tables?.isPatched;
       const header: SnapshotHeader = {
         group,
         from: replica.self,

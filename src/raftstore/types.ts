@@ -32,8 +32,6 @@ export interface RaftStoreLimits extends ReplicaLimits {
   readonly tickMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
-  /** Whether leaders of 1.0.0-rc.2 in this cluster rely on their longer lease. */
-  readonly leaseReads: boolean;
   readonly quiesceMs: number;
   readonly maxAppendBytes: number;
   readonly maxInflightMessages: number;

@@ -9,7 +9,6 @@
  * @see docs/adr/0047-short-leader-leases.md
  */
 
-import { LEASE_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, Term } from '../shard/ids.js';
 import type { RaftStoreOptions } from './types.js';
@@ -25,7 +24,7 @@ interface VotePromise {
   readonly until: number;
 }
 
-type Deps = Pick<RaftStoreOptions, 'clock' | 'limits' | 'clusterVersion'>;
+type Deps = Pick<RaftStoreOptions, 'clock'>;
 
 export class VotePromises {
   readonly #deps: Deps;
@@ -35,7 +34,7 @@ export class VotePromises {
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    this.#inheritedUntil = deps.clock.monotonic() + this.#durationMs;
+    this.#inheritedUntil = deps.clock.monotonic() + PROMISE_MS;
   }
 
   /** The groups were created during this start, so no previous process has made a promise in them. */
@@ -52,7 +51,7 @@ export class VotePromises {
     // A lease counts from the start of its round, so a round that arrives again needs no new promise.
     const last = this.#promises.get(group);
     if (last && (term < last.term || (term === last.term && round <= last.round))) return;
-    const until = this.#deps.clock.monotonic() + this.#durationMs;
+    const until = this.#deps.clock.monotonic() + PROMISE_MS;
     this.#promises.set(group, { term, round, until });
   }
 
@@ -66,12 +65,5 @@ export class VotePromises {
   prune(replicas: ReadonlyMap<GroupId, unknown>): void {
     for (const group of this.#promises.keys())
       if (!replicas.has(group) && !this.holds(group)) this.#promises.delete(group);
-  }
-
-  /** With `leaseReads`, leaders of 1.0.0-rc.2 rely on a promise of 90% of an election timeout. */
-  get #durationMs(): number {
-    const { limits, clusterVersion } = this.#deps;
-    const mayHaveOldLeaders = limits.leaseReads && clusterVersion() < LEASE_CLUSTER_VERSION;
-    return mayHaveOldLeaders ? Math.max(PROMISE_MS, 0.9 * limits.electionMs) : PROMISE_MS;
   }
 }

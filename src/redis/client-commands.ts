@@ -6,7 +6,6 @@
  * another one of the same application.
  */
 
-import { PEER_CALL_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { MAX_REPLY_BYTES } from '../api/limits.js';
 import { errorReply, NULL_ARRAY } from '../api/reply.js';
 import type { ClusterContext } from '../cluster/context.js';
@@ -108,8 +107,6 @@ export class PeerClients {
   /** Returns the results of the other nodes, leaving out those that are down or do not respond. */
   async run(command: ClientCommand, timeoutMs: number): Promise<ClientCommandResult[]> {
     const cluster = this.#cluster;
-    // An older node ignores the call, so every command would wait for its timeout.
-    if (cluster.meta.clusterVersion < PEER_CALL_CLUSTER_VERSION) return [];
     const owners = command.selector.ids && new Set(command.selector.ids.map(nodeOfClient));
     const peers = allNodes(cluster).filter(
       (node) => node !== cluster.node && (owners === undefined || owners.has(node)),

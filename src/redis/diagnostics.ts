@@ -39,9 +39,6 @@ type PageRequest = ClientQuery & { readonly limit: number; readonly maxBytes: nu
 type Page<Row> = { readonly rows: Row[]; readonly total: number; readonly slowest?: Row[] };
 type Order<Row> = (a: Row, b: Row) => number;
 
-/** Defaults for the fields that a node of 1.0.0-rc.3 omits. */
-const UNTRACED = { api: 'redis', phasesMs: {} } as const;
-
 const ORDERS: Record<(typeof CLIENT_ORDERS)[number], Order<ClientStatus>> = {
   id: (a, b) => a.id - b.id,
   age: (a, b) => b.ageMs - a.ageMs,
@@ -110,9 +107,8 @@ export class Diagnostics implements RedisDiagnostics {
       newestFirst,
       timeoutMs,
     );
-    const entries = rows.map((row) => ({ ...UNTRACED, ...row }));
     return {
-      entries,
+      entries: rows,
       slowest: slowestByPhase(pages.flatMap((page) => page.slowest ?? [])),
       ...rest,
     };

@@ -38,13 +38,11 @@ const members = (nodes: readonly NodeId[], voters: number): Member[] =>
 /**
  * Plans the metadata group (1, 3 or 5 voters; other nodes are learners) and the shards.
  *
- * @param requestedShards - `every-node` is the default layout at cluster version 9: the fewest shards
- *   that give every node a replica.
  * @param maxNodes - Places the shards on only this many nodes, those with the lowest IDs.
  */
 export function initialGroups(
   nodes: readonly NodeId[],
-  requestedShards: number | 'every-node',
+  shards: number,
   requestedFactor: number,
   maxNodes = nodes.length,
 ): readonly GroupPlan[] {
@@ -54,16 +52,12 @@ export function initialGroups(
     { group: META_GROUP, range: { first: 0, last: 0 }, members: members(sorted, metaVoters) },
   ];
   const factor = effectiveReplicationFactor(sorted.length, requestedFactor);
-  const [shards, stride] =
-    requestedShards === 'every-node'
-      ? [Math.min(BUCKETS, Math.ceil(sorted.length / requestedFactor)), factor]
-      : [requestedShards, 1];
   for (let i = 0; i < shards; i++) {
     const first = Math.floor((i * BUCKETS) / shards);
     const last = Math.floor(((i + 1) * BUCKETS) / shards) - 1;
     const chosen = Array.from(
       { length: factor },
-      (_, n) => sorted[(i * stride + n) % Math.min(maxNodes, sorted.length)] as NodeId,
+      (_, n) => sorted[(i + n) % Math.min(maxNodes, sorted.length)] as NodeId,
     );
     plans.push({ group: shardId(i + 1), range: { first, last }, members: members(chosen, factor) });
   }

@@ -8,7 +8,13 @@ import * as list from '../../src/api/cluster-versions.js';
 const GATE = /_CLUSTER_VERSION = |(clusterVersion(\(\))?|cluster\.version) ([<>]=?|[=!]==) \d/;
 
 it('has only gates that are closed at the lowest version and open at the highest', () => {
-  const { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS, ...gates } = list;
+  const {
+    MIN_CLUSTER_VERSION,
+    SUPPORTED_VERSIONS,
+    STORED_VERSIONS,
+    FINISH_UPGRADE_HINT,
+    ...gates
+  } = list;
   for (const [name, gate] of Object.entries(gates)) {
     const version = typeof gate === 'number' ? gate : gate.clusterVersion;
     expect(version, name).toBeGreaterThan(MIN_CLUSTER_VERSION);

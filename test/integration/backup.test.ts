@@ -238,7 +238,7 @@ it('needs the admin right, and adds users only to a cluster that has none', asyn
   await sandbox.json(['backup', 'restore', 'users', '--user', operator.user], {
     env: { ...env, RKV_PASSWORD: operator.password },
   });
-  // The CLI of 1.0.0-rc.2 sends all users, as this call does.
+  // Unlike the CLI, this call sends all users.
   await sandbox.rkv(['exec', 'flushall'], { env });
   await restoreBackup(current.backup, file, OPTIONS);
   expect((await current.users.list()).map(({ name }) => name)).toEqual(['admin', 'operator']);

@@ -2,11 +2,14 @@
  * This build reads what every earlier release wrote, and refuses formats that it does not know. See
  * docs/compatibility.md. If a test fails, fix the reader: the fixtures of a release never change.
  */
+
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { decodeWithCrc, encodeWithCrc } from '../../src/cluster/membership/identity-file.js';
 import { crc32 } from '../../src/common/checksum.js';
 import { RELEASE } from '../../src/config/release.js';
 import {
@@ -26,6 +29,8 @@ const PHASES = ['stored', 'logged'];
 
 /** Only its backups are still read. */
 const FIRST_CANDIDATE = '1.0.0-rc.1';
+/** The cluster versions of the candidates whose directories must go through 1.0.0-rc.4. */
+const RETIRED: Record<string, number> = { '1.0.0-rc.2': 9, '1.0.0-rc.3': 10 };
 const DATA_FORMAT = 10;
 
 const sandbox = useSandbox('each');
@@ -33,9 +38,23 @@ const sandbox = useSandbox('each');
 const expectedOf = (release: string): Expected =>
   JSON.parse(readFileSync(join(FIXTURES, release, 'expected.json'), 'utf8'));
 
-function unpack(release: string): string {
-  execFileSync('tar', ['-xzf', join(FIXTURES, release, 'data.tar.gz'), '-C', sandbox.path()]);
+function unpack(release: string, file = 'data.tar.gz'): string {
+  execFileSync('tar', ['-xzf', join(FIXTURES, release, file), '-C', sandbox.path()]);
   return sandbox.path('data');
+}
+
+/**
+ * Returns a directory of a release at a supported version. That of a retired candidate is as if rc.4 had
+ * been killed right after recording the version, so the old metadata and log have yet to be replayed.
+ */
+function unpackSupported(release: string): string {
+  const dir = unpack(release);
+  if (release in RETIRED) {
+    const path = join(dir, 'node.json');
+    const identity = decodeWithCrc(readFileSync(path), path);
+    writeFileSync(path, encodeWithCrc({ ...identity, clusterVersion: 11 }));
+  }
+  return dir;
 }
 
 function serve(dataDir: string, now = Date.now()): Promise<Running> {
@@ -77,6 +96,9 @@ async function expectContents(node: Running, { replies }: Expected): Promise<voi
   }
 }
 
+const hasLeasesOff = async ({ admin }: Client): Promise<boolean> =>
+  (await admin.status()).findings?.some(({ kind }) => kind === 'leases-off') ?? false;
+
 /** Groups `TYPE KEY VALUE` lines by key, because a watch orders events only within a key. */
 const byKey = (events: readonly string[]): string[] =>
   events.toSorted((a, b) => a.split(' ')[1]!.localeCompare(b.split(' ')[1]!));
@@ -88,10 +110,11 @@ describe.each(RELEASES)('written by %s', (release) => {
 
   if (release !== FIRST_CANDIDATE)
     it('a data directory starts, and a watch token resumes', async () => {
-      const node = await serve(unpack(release), expected.stoppedAt + 10_000);
+      const node = await serve(unpackSupported(release), expected.stoppedAt + 10_000);
       await expectContents(node, expected);
       const client = await adminClient(node);
       expect((await client.admin.status()).shards).toHaveLength(3);
+      expect(await hasLeasesOff(client)).toBe(release === '1.0.0-rc.2');
       for (const p of PHASES)
         expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
 
@@ -131,6 +154,14 @@ describe.each(RELEASES)('written by %s', (release) => {
   });
 });
 
+// 1.0.0-rc.4 ran on data.tar.gz until it reported version 11, and was then killed.
+it('opens a directory of 1.0.0-rc.2 that rc.4 has upgraded, and leaves its leases off', async () => {
+  const expected = expectedOf('1.0.0-rc.2');
+  const node = await serve(unpack('1.0.0-rc.2', 'upgraded.tar.gz'), expected.stoppedAt + 60_000);
+  await expectContents(node, expected);
+  expect(await hasLeasesOff(await adminClient(node))).toBe(true);
+});
+
 describe('an unknown format is refused, naming both versions', () => {
   /** The mode, modification time and checksum of `dir` and everything in it. */
   const fingerprint = (dir: string) =>
@@ -153,6 +184,19 @@ describe('an unknown format is refused, naming both versions', () => {
     expect(result.stderr).toMatch(/rkv backup create.*rkv backup restore/s);
     expect(fingerprint(dir)).toEqual(before);
   });
+
+  it.each(Object.entries(RETIRED))(
+    'in a data directory of %s, with the way to upgrade it',
+    async (release, version) => {
+      const dir = unpack(release);
+      const before = fingerprint(dir);
+      const { code, stderr } = await sandbox.rkv(serveAt(dir, 0).args);
+      expect(code).toBe(7);
+      expect(stderr).toContain(`at version ${version}, but this rkv supports versions from 11`);
+      expect(stderr).toContain('finish an upgrade to 1.0.0-rc.4 first');
+      expect(fingerprint(dir)).toEqual(before);
+    },
+  );
 
   it('in a data directory, which is left untouched', async () => {
     const dir = unpack(RELEASE);

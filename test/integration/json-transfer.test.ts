@@ -1,6 +1,5 @@
 /** JSON documents in the CLI, and between clusters. One rkv stands in for a Redis with the JSON module. */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { MAX_VALUE_BYTES } from '../../src/api/limits.js';
 import { type Client, connect } from '../../src/index.js';
 import { RespClient } from '../redis/support/resp-client.js';
@@ -87,23 +86,6 @@ it('imports from a server, and verifies the copy', async () => {
 it.for([[], ['--existing', 'keep']])('restores a backup (%#)', async (flags) => {
   await succeed(target, 'backup', 'restore', 'all.rkvb', ...flags);
   await expectAllCopied();
-});
-
-it('writes nothing to a cluster below version 10', async () => {
-  sandbox.env.RKV_HOLD_CLUSTER_VERSION = 'true';
-  const held = await start(1).finally(() => delete sandbox.env.RKV_HOLD_CLUSTER_VERSION);
-  onTestFinished(() => held.client.close());
-  await held.client.set('exact', 'kept');
-  await succeed(source, 'export', '--prefix', 'exact', 'one.ndjson');
-  for (const args of [
-    ['import', 'one.ndjson'],
-    ['import', '--from', `redis://${source.nodes[0]!.addresses.redis}`],
-  ])
-    expect((await held.rkv(...args)).stderr).toContain('needs cluster version 10');
-  const restore = await held.rkv('backup', 'restore', 'all.rkvb', '--existing', 'keep');
-  expect(restore.stderr).toContain(`needs cluster version ${SUPPORTED_VERSIONS.max}`);
-  expect(`${await held.client.call('GET', ['exact'])}`).toBe('kept');
-  expect(await held.client.call('DBSIZE')).toBe(1);
 });
 
 it('limits a user to the JSON commands and to its keys', async () => {

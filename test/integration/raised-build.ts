@@ -20,9 +20,9 @@ const PATCHES: readonly (readonly [from: string, occurrences: number, to: string
     '.byte(process.env.RKV_RAISED_ENTRIES ? ENTRY_VERSION + 1 : entryVersion(payload))',
   ],
   [
-    'clusterVersion(), ENTRY_VERSION)',
+    'applyVersion: ENTRY_VERSION',
     1,
-    `clusterVersion() > ${SUPPORTED_VERSIONS.max} ? ENTRY_VERSION + 1 : ENTRY_VERSION)`,
+    `applyVersion: this.#context.clusterVersion() > ${SUPPORTED_VERSIONS.max} ? ENTRY_VERSION + 1 : ENTRY_VERSION`,
   ],
   [' > ENTRY_VERSION', 1, ' > ENTRY_VERSION + 1'],
 ];

@@ -1,6 +1,5 @@
 /** Mixed-version clusters and rolling upgrades and rollbacks. */
 
-import { readFile } from 'node:fs/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import type { Client } from '../../src/client/client.js';
@@ -151,13 +150,10 @@ it('rolls back a held upgrade under writes, but not a finished one', {
   }
 });
 
-it('allows large members at once in a new cluster, and in a held one only after the hold', async () => {
-  const member = 'x'.repeat(40_000);
-  const refusal = 'needs cluster version 10, but the cluster is at 9';
+it('has the latest features at once in a new cluster, and in a held one only after the hold', async () => {
+  const refusal = `needs cluster version ${CURRENT}, but the cluster is at ${SUPPORTED_VERSIONS.min}`;
   const backup = (node: Running, ...args: string[]) =>
     sandbox.rkv(['backup', ...args, '--endpoints', node.grpc]);
-  const formatOf = async (file: string) =>
-    (await readFile(sandbox.path(file)))['rkv.backup\n'.length];
 
   const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
   const fresh = await waitUntilReady(
@@ -165,8 +161,8 @@ it('allows large members at once in a new cluster, and in a held one only after 
   );
   let client = await open([fresh]);
   onTestFinished(() => client.close());
-  const add = () => client.call('ZADD', ['z', 1, member]);
-  expect(await add()).toBe(1);
+  const useAlias = () => client.call('EVAL', ["server.call('ping') return 1", 0]);
+  expect(await useAlias()).toBe(1);
   await backup(fresh, 'create', 'new.rkvb');
   await client.close();
 
@@ -178,19 +174,15 @@ it('allows large members at once in a new cluster, and in a held one only after 
   ]);
   const [first, , held] = nodes;
   client = await open(nodes);
-  await expect(add()).rejects.toThrow(refusal);
-  const jsonUser = { password: 'secret', rights: ['admin', '+@json'] } as const;
-  await expect(client.admin.users.add('json', jsonUser)).rejects.toThrow(refusal);
-  expect(await backup(first, 'restore', 'new.rkvb')).toMatchObject({
-    code: 7,
-    stderr: expect.stringContaining(`needs cluster version ${CURRENT}, but the cluster is at 9`),
-  });
-  await backup(first, 'create', 'held.rkvb');
-  // 1.0.0-rc.2 reads only format 3.
-  expect([await formatOf('held.rkvb'), await formatOf('new.rkvb')]).toEqual([3, 4]);
+  await expect(useAlias()).rejects.toThrow(refusal);
+  for (const flags of [[], ['--existing', 'keep']])
+    expect(await backup(first, 'restore', 'new.rkvb', ...flags)).toMatchObject({
+      code: 7,
+      stderr: expect.stringContaining(refusal),
+    });
 
   held.child.kill('SIGTERM');
   await held.ended;
   await serve(3, 'this');
-  await waitFor('the cluster version to rise', async () => (await add()) === 1);
+  await waitFor('the cluster version to rise', async () => (await useAlias()) === 1);
 });

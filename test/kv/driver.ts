@@ -92,7 +92,6 @@ let evaluatorCount = 0;
 /** Requests that reach a leader together. */
 export interface WriteStep {
   readonly time: number;
-  readonly clusterVersion?: number;
   readonly writes: readonly {
     readonly command: Command | ShardWork;
     readonly requestId: RequestId | null;
@@ -102,7 +101,7 @@ export interface WriteStep {
 /** Evaluates writes into the payload of one entry. Those after a barrier are left out. */
 export async function evaluateStep(
   machine: StateMachine,
-  { time, clusterVersion = 0, writes }: WriteStep,
+  { time, writes }: WriteStep,
   evaluator = new Evaluator(machine, `leader${evaluatorCount++}`),
 ) {
   const now = at(Math.max(time, machine.clusterTime));
@@ -114,7 +113,6 @@ export async function evaluateStep(
     const evaluation = evaluator.evaluate(requests[outcomes.length]!, {
       now,
       wallOffsetMs: 0,
-      clusterVersion,
     });
     if (evaluation.kind === 'loading') {
       loads++;
@@ -143,7 +141,6 @@ export class Driver {
   readonly machine: StateMachine;
   readonly evaluator: Evaluator;
   time: number;
-  clusterVersion = 0;
   term = 1 as Term;
   readonly #options: DriverOptions;
   readonly #kill: () => Promise<void>;
@@ -186,7 +183,6 @@ export class Driver {
   async crash(): Promise<Driver> {
     await this.#kill();
     const driver = await Driver.open({ ...this.#options, time: this.time });
-    driver.clusterVersion = this.clusterVersion;
     driver.#sequence = this.#sequence;
     return driver;
   }
@@ -226,8 +222,8 @@ export class Driver {
 
   /** Evaluates a write without applying it. Proposals must be committed in order. */
   async propose(request: Command | ShardWork, requestId = this.nextRequestId()) {
-    const { time, clusterVersion } = this;
-    const step = { time, clusterVersion, writes: [{ command: request, requestId }] };
+    const { time } = this;
+    const step = { time, writes: [{ command: request, requestId }] };
     const { payload, outcomes, loads } = await evaluateStep(this.machine, step, this.evaluator);
     const commit = async (): Promise<void> => {
       // A leader applies the payload that it evaluated. A follower, like `apply`, decodes it.
@@ -249,7 +245,6 @@ export class Driver {
     const evaluation = this.evaluator.evaluate(request, {
       now: at(this.time),
       wallOffsetMs: 0,
-      clusterVersion: this.clusterVersion,
     });
     if (evaluation.kind !== 'completed') return evaluation.kind;
     return (evaluation.result as OperationResults['lock']).grant?.token ?? 'denied';

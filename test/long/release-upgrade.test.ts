@@ -1,29 +1,23 @@
-/** Upgrades from the real 1.0.0-rc.2, which is built from git history. See docs/compatibility.md. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+/** Mixes this build with real earlier releases, which are built from git history. See docs/compatibility.md. */
+
 import { beforeAll, expect, it } from 'vitest';
 import { buildCommit } from '../../scripts/lib/build-commit.js';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
-import { PROJECT, type RunResult, useSandbox, waitFor } from '../integration/support.js';
+import { readIdentity } from '../../src/cluster/membership/data-dir.js';
+import { type RunResult, useSandbox } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
-import { type Build, MixedCluster } from './release-upgrade/cluster.js';
-import { expectFeaturesOf, usesShortLeases } from './release-upgrade/features.js';
-import { underLoad } from './release-upgrade/load.js';
+import { type Build, MixedCluster, PREVIOUS_RELEASE } from './release-upgrade/cluster.js';
 
-const OLD_COMMIT = 'db4af999';
+const RC2_COMMIT = 'db4af999';
 const OLD_NODES = ['old', 'old', 'old'] as const;
 const LATEST = SUPPORTED_VERSIONS.max;
-const BACKUP_REFUSAL = `needs cluster version ${LATEST}, but the cluster is at 9`;
+const BACKUP_REFUSAL = `needs cluster version ${LATEST}, but the cluster is at ${PREVIOUS_RELEASE.clusterVersion}`;
 
 const setup = { sandbox: useSandbox('each'), certificates: useCertificates(), oldRoot: '' };
 
 beforeAll(async () => {
-  setup.oldRoot = await buildCommit(OLD_COMMIT);
+  setup.oldRoot = await buildCommit(PREVIOUS_RELEASE.commit);
 }, 900_000);
-
-const releaseOf = (build?: Build): string =>
-  JSON.parse(readFileSync(join(build === 'old' ? setup.oldRoot : PROJECT, 'package.json'), 'utf8'))
-    .version;
 
 async function succeeds(run: Promise<RunResult>): Promise<string> {
   const { code, stdout, stderr } = await run;
@@ -31,100 +25,60 @@ async function succeeds(run: Promise<RunResult>): Promise<string> {
   return stdout;
 }
 
-async function isRefused(run: Promise<RunResult>, reason: string, code = 7): Promise<void> {
-  expect(await run).toMatchObject({ code, stderr: expect.stringContaining(reason) });
+async function isRefused(run: Promise<RunResult>, reason: string): Promise<void> {
+  expect(await run).toMatchObject({ code: 7, stderr: expect.stringContaining(reason) });
 }
 
-const waitForLatestVersion = (cluster: MixedCluster) =>
-  waitFor(
-    'the cluster version to rise',
-    async () => String(await cluster.versions()) === `${LATEST}`,
+it('keeps the leases of a cluster from 1.0.0-rc.2 off through upgrade, join and rollback', async () => {
+  const retiredRoot = await buildCommit(RC2_COMMIT);
+  await MixedCluster.run(
+    { ...setup, retiredRoot },
+    ['retired', 'retired', 'retired'],
+    async (cluster) => {
+      const { client } = cluster;
+      const roll = async (ids: readonly number[], build: Build): Promise<void> => {
+        for (const id of ids) await cluster.restart(id, build);
+      };
+      const expectLeasesOff = async (version: number): Promise<void> => {
+        await cluster.waitUntilHealthy();
+        await cluster.waitForVersion(version);
+        for (const node of cluster.ids) {
+          const { findings } = await client.admin.status({ node });
+          expect(findings?.map(({ kind }) => kind)).toContain('leases-off');
+          expect(await readIdentity(cluster.dataDir(node))).not.toHaveProperty('bootstrapVersion');
+        }
+        expect(String(await client.call('GET', ['key']))).toBe('from rc.2');
+        await cluster.expectEqualReplicas();
+      };
+      await client.set('key', 'from rc.2');
+
+      await cluster.kill(1);
+      await expect(cluster.start(1, 'new')).rejects.toThrow('finish an upgrade to 1.0.0-rc.4');
+      await cluster.start(1, 'old');
+      await roll([2, 3], 'old');
+      await expectLeasesOff(11);
+
+      // Each release joins through the other.
+      await cluster.start(4, 'new');
+      await roll([1, 2, 3], 'held');
+      await cluster.start(5, 'old');
+      await expectLeasesOff(11);
+
+      await roll([4, 3, 2, 1], 'old');
+      await expectLeasesOff(11);
+      await roll(cluster.ids, 'new');
+      await expectLeasesOff(LATEST);
+    },
   );
+});
 
-it.each([{ leaseReads: false }, { leaseReads: true }])(
-  'upgrades, rolls back and upgrades again under load (leaseReads: $leaseReads)',
-  ({ leaseReads }) => {
-    const flags = () => (leaseReads ? ['--lease-reads'] : []);
-    return MixedCluster.run({ ...setup, flags }, OLD_NODES, (cluster) =>
-      underLoad(cluster, async (progress) => {
-        const { admin } = cluster.client;
-        /** Lets every node lead a shard, and this node the first one. */
-        const leadFrom = (id: number) => cluster.placeLeaders([...new Set([id, ...cluster.ids])]);
-        const exercise = async (id: number): Promise<void> => {
-          await leadFrom(id);
-          await Promise.all([progress(), cluster.expectEqualReplicas()]);
-          expect((await admin.status()).nodes.map(({ version }) => version)).toEqual(
-            cluster.ids.map((each) => releaseOf(cluster.builds.get(each))),
-          );
-        };
-        const roll = async (ids: readonly number[], build: Build): Promise<void> => {
-          for (const id of ids) {
-            await cluster.restart(id, build);
-            await exercise(id);
-          }
-        };
-        /** The other two nodes must fail over, and `build` must replay the WAL of the killed one. */
-        const crash = async (id: number, build: Build): Promise<void> => {
-          await cluster.kill(id);
-          await waitFor('a failover', () => admin.probe());
-          await cluster.start(id, build);
-          await cluster.waitUntilHealthy();
-          await exercise(id);
-        };
-        const splitShardOf = async (id: number): Promise<void> => {
-          await leadFrom(id);
-          const shard = (await admin.status()).shards[0]!.id;
-          await cluster.runJob({ kind: 'split', shard, at: null, into: 2 });
-        };
-
-        // Upgrade with the version held.
-        await roll([1], 'held');
-        await expectFeaturesOf(9, cluster);
-        await splitShardOf(1);
-        await splitShardOf(2);
-        await crash(2, 'held');
-        await roll([3], 'held');
-        if (!leaseReads) await admin.changeSettings({ leaderLeases: 'on' });
-        await expectFeaturesOf(9, cluster);
-
-        // Roll back.
-        await roll([3], 'old');
-        const [target, source] = (await admin.status()).shards.toSorted(
-          (a, b) => a.slots![0] - b.slots![0],
-        );
-        await cluster.runJob({ kind: 'merge', target: target!.id, source: source!.id });
-        await crash(2, 'old');
-        await roll([1], 'old');
-
-        // Upgrade again, in the other order.
-        // Node 1 alone holds the version, first by its release and then by the option.
-        await roll([3, 2], 'new');
-        await expectFeaturesOf(9, cluster);
-        await roll([1], 'held');
-        await expectFeaturesOf(9, cluster);
-        if (!leaseReads) await admin.changeSettings({ leaderLeases: null });
-
-        // Release the hold.
-        await cluster.restart(1, 'new');
-        await waitForLatestVersion(cluster);
-        await exercise(1);
-        await expectFeaturesOf(LATEST, cluster);
-        expect(await usesShortLeases(cluster)).toBe(leaseReads);
-        await admin.changeSettings({ leaderLeases: 'on' });
-        expect(await usesShortLeases(cluster)).toBe(true);
-
-        await cluster.kill(1);
-        await expect(cluster.start(1, 'old')).rejects.toThrow(
-          new RegExp(
-            `^serve ended with 7: .* at version ${LATEST}, but this rkv supports versions up to 9`,
-            's',
-          ),
-        );
-        await crash(1, 'new');
-      }),
-    );
-  },
-);
+it('bootstraps with the other release, also with more nodes than replicas', () => {
+  const flags = () => ['--shards', 'auto'];
+  return MixedCluster.run({ ...setup, flags }, ['old', 'new', 'held', 'old'], async (cluster) => {
+    await cluster.waitForVersion(PREVIOUS_RELEASE.clusterVersion);
+    await cluster.expectEqualReplicas();
+  });
+});
 
 it('restores backups across releases, and refuses what a release cannot do', async () => {
   const keys = Array.from({ length: 20 }, (_, i) => `key:${i}`);
@@ -152,13 +106,8 @@ it('restores backups across releases, and refuses what a release cannot do', asy
     await client.call('FLUSHALL', []);
 
     const restoreOnline = () => restore(cluster, 'new', 'old.rkvb', '--existing', 'keep');
-    // The client sends its first write to an old node, to a new one that would forward it to an old
-    // leader, or to a new leader.
-    for (const leaders of [[2], [1, 2], [2, 1]]) {
-      await cluster.placeLeaders(leaders);
-      await isRefused(restoreOnline(), 'a node is too old for an online restore', 4);
-      expect(await client.call('DBSIZE', [])).toBe(0);
-    }
+    await succeeds(restoreOnline());
+    await expectRestored(cluster);
     for (const cli of ['old', 'new'] as const) {
       await succeeds(restore(cluster, cli, 'mixed.rkvb'));
       await cluster.expectEqualReplicas();
@@ -171,7 +120,7 @@ it('restores backups across releases, and refuses what a release cannot do', asy
     await expectRestored(cluster);
 
     await cluster.restart(1, 'new');
-    await waitForLatestVersion(cluster);
+    await cluster.waitForVersion(LATEST);
     await succeeds(restore(cluster, 'new', 'old.rkvb'));
     await client.call('JSON.SET', ['json', '$', '[1]']);
     await succeeds(create('new', 'new.rkvb'));
@@ -179,7 +128,7 @@ it('restores backups across releases, and refuses what a release cannot do', asy
   });
 
   await MixedCluster.run(setup, ['old'], async (cluster) => {
-    await isRefused(restore(cluster, 'old', 'new.rkvb'), 'has backup format 4');
+    await isRefused(restore(cluster, 'old', 'new.rkvb'), BACKUP_REFUSAL);
     await isRefused(restore(cluster, 'new', 'new.rkvb'), BACKUP_REFUSAL);
     await succeeds(restore(cluster, 'old', 'held.rkvb'));
     await expectRestored(cluster);
@@ -187,7 +136,7 @@ it('restores backups across releases, and refuses what a release cannot do', asy
     await cluster.restart(1, 'held');
     await isRefused(restore(cluster, 'new', 'new.rkvb'), BACKUP_REFUSAL);
     await cluster.restart(1, 'new');
-    await waitForLatestVersion(cluster);
+    await cluster.waitForVersion(LATEST);
     await succeeds(restore(cluster, 'new', 'new.rkvb'));
     expect(String(await cluster.client.call('JSON.GET', ['json']))).toBe('[1]');
     await expectRestored(cluster);
@@ -220,7 +169,7 @@ it('serves the CLI of the other release', () =>
     }
   }));
 
-it('moves replicas between releases, and drains by host only from version 10', () => {
+it('moves replicas between releases, which choose the same target for a drain', () => {
   // Node 4 shares a host with node 1, but has a lower ID than node 5.
   const flags = (id: number) => [
     ...['--label', `host=h${id === 4 ? 1 : id}`],
@@ -235,21 +184,17 @@ it('moves replicas between releases, and drains by host only from version 10', (
       return (await readShard()).members.map(({ node }) => node).sort();
     };
     await cluster.client.call('SADD', ['set', ...Array(5000).keys()]);
-    // Each release joins through the other, and gets a snapshot from it.
-    await cluster.start(4, 'new');
+    // Each release gets a snapshot from the other.
+    await cluster.start(4, 'old');
+    await cluster.start(5, 'new');
     await cluster.restart(1, 'new');
-    await cluster.start(5, 'old');
     await cluster.waitUntilHealthy();
     await cluster.placeLeaders([2]);
-    expect(await drainNode3()).toEqual([1, 2, 4]);
+    expect(await drainNode3()).toEqual([1, 2, 5]);
     await admin.undrainNode(3);
     await cluster.placeLeaders([1]);
-    await cluster.runJob({ kind: 'move', shard: (await readShard()).id, from: 4, to: 3 });
+    await cluster.runJob({ kind: 'move', shard: (await readShard()).id, from: 5, to: 3 });
     await cluster.expectEqualReplicas();
-
-    for (const id of [2, 3, 5]) await cluster.restart(id, 'new');
-    await waitForLatestVersion(cluster);
-    expect(await drainNode3()).toEqual([1, 2, 5]);
     expect(await cluster.client.call('SCARD', ['set'])).toBe(5000);
   });
 });

@@ -1,21 +1,15 @@
-/** Upgrades from real earlier releases, which are built from git history. See docs/compatibility.md. */
+/** Upgrades from the real previous release, which is built from git history. See docs/compatibility.md. */
 import { expect, it } from 'vitest';
 import { buildCommit } from '../../scripts/lib/build-commit.js';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
-import { type Build, MixedCluster } from './release-upgrade/cluster.js';
+import { type Build, MixedCluster, PREVIOUS_RELEASE } from './release-upgrade/cluster.js';
 import { underLoad } from './release-upgrade/load.js';
-
-const RELEASES = [
-  { name: '1.0.0-rc.3', commit: '1de7de2a', clusterVersion: 10 },
-  { name: '1.0.0-rc.4', commit: '1dd576cf', clusterVersion: 11 },
-];
 
 const sandbox = useSandbox('each');
 const certificates = useCertificates();
 
-/** Version 11 changes which nodes a message is sent to. */
 async function expectDeliveryFromAllNodes(cluster: MixedCluster, id: number): Promise<void> {
   const channel = `channel:${id}`;
   await cluster.withRedis(id, async (subscriber) => {
@@ -25,34 +19,61 @@ async function expectDeliveryFromAllNodes(cluster: MixedCluster, id: number): Pr
   });
 }
 
-it.each(RELEASES)('upgrades $name, rolls back and upgrades again under load', async (old) => {
-  const setup = { sandbox, certificates, oldRoot: await buildCommit(old.commit) };
+it('upgrades, rolls back and upgrades again under load', async () => {
+  const { commit, clusterVersion: oldVersion } = PREVIOUS_RELEASE;
+  const setup = { sandbox, certificates, oldRoot: await buildCommit(commit) };
   await MixedCluster.run(setup, ['old', 'old', 'old'], (cluster) =>
     underLoad(cluster, async (progress) => {
-      const restart = async (
-        id: number,
-        build: Build,
-        version = old.clusterVersion,
-      ): Promise<void> => {
-        await cluster.restart(id, build);
-        await waitFor(
-          `version ${version}`,
-          async () => `${await cluster.versions()}` === `${version}`,
-        );
-        await cluster.placeLeaders([...new Set([id, ...cluster.ids])]);
+      const { admin } = cluster.client;
+      /** Lets every node lead a shard, and this node the first one. */
+      const leadFrom = (id: number) => cluster.placeLeaders([...new Set([id, ...cluster.ids])]);
+      const exercise = async (id: number, version: number): Promise<void> => {
+        await cluster.waitForVersion(version);
+        await leadFrom(id);
         await Promise.all([progress(), cluster.expectEqualReplicas()]);
         for (const each of cluster.ids) await expectDeliveryFromAllNodes(cluster, each);
       };
+      const restart = async (id: number, build: Build, version = oldVersion): Promise<void> => {
+        await cluster.restart(id, build);
+        await exercise(id, version);
+      };
+      /** The other two nodes must fail over, and `build` must replay the WAL of the killed one. */
+      const crash = async (id: number, build: Build, version = oldVersion): Promise<void> => {
+        await cluster.kill(id);
+        await waitFor('a failover', () => admin.probe());
+        await cluster.start(id, build);
+        await cluster.waitUntilHealthy();
+        await exercise(id, version);
+      };
+
+      // Upgrade with the version held. Each release leads a split.
       await restart(1, 'held');
-      await restart(2, 'new');
+      for (const id of [1, 2]) {
+        await leadFrom(id);
+        const shard = (await admin.status()).shards[0]!.id;
+        await cluster.runJob({ kind: 'split', shard, at: null, into: 2 });
+      }
+      await crash(2, 'new');
       await restart(3, 'new');
-      // Node 1 holds the version until a node of the old release does.
+
+      // Roll back. Node 1 holds the version until a node of the old release does.
       await restart(3, 'old');
-      await restart(1, 'old');
+      const [target, source] = (await admin.status()).shards.toSorted(
+        (a, b) => a.slots![0] - b.slots![0],
+      );
+      await cluster.runJob({ kind: 'merge', target: target!.id, source: source!.id });
+      await crash(1, 'old');
       await restart(2, 'old');
+
+      // Upgrade for good.
       await restart(2, 'new');
       await restart(3, 'new');
       await restart(1, 'new', SUPPORTED_VERSIONS.max);
+      await cluster.kill(1);
+      await expect(cluster.start(1, 'old')).rejects.toThrow(
+        `supports versions up to ${oldVersion}`,
+      );
+      await crash(1, 'new', SUPPORTED_VERSIONS.max);
     }),
   );
 });

@@ -70,7 +70,7 @@ function setup(
   };
   const joiner = new Joiner(
     { options: defaultOptions(), bootstrap: null, join, labels: {}, ...(ordinal && { ordinal }) },
-    { ...systemEnvironment, preJoin, clock, random: () => 0 },
+    { ...systemEnvironment, preJoin, clock, random: () => 0, checkPortsAvailable: async () => {} },
     silentLogger,
   );
   return { joiner, preJoin, clock, called };
@@ -87,8 +87,13 @@ describe('a node that joins', () => {
   });
 
   it('fails if the cluster is older than it supports', async () => {
-    const { joiner } = setup({ 'a:1': ['a:1'] }, () => member('m', 0));
-    await expect(joiner.fetchMembership(IDENTITY)).rejects.toThrow('is at version 0');
+    const { joiner } = setup({ 'a:1': ['a:1'] }, () => member('m', 10));
+    await expect(joiner.joinAsNewNode('d')).rejects.toThrow('is at version 10');
+  });
+
+  it('accepts metadata from before the upgrade if it is already a member', async () => {
+    const { joiner } = setup({ 'a:1': ['a:1'] }, () => member('m', 9));
+    expect((await joiner.fetchMembership(IDENTITY)).node).toBe(4);
   });
 
   it('retries while the cluster has no leader', async () => {

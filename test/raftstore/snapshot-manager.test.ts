@@ -193,17 +193,13 @@ describe('an outgoing snapshot', () => {
   });
 });
 
-it.each([
-  [10, undefined],
-  [11, 0.5],
-])('at cluster version %i, a snapshot has the compression ratio %s', async (version, ratio) => {
+it("a snapshot has the sender's compression ratio", async () => {
   const sendSnapshot = vi.fn();
   const replica = { stopped: true, nodeForReplica: () => 2, view: () => ({ role: 'leader' }) };
   const snapshot = async () => ({ descriptor: descriptorWith({}), close: vi.fn() });
   const context = {
     clock: systemClock,
     limits: { jobBytesPerSecond: 1 },
-    clusterVersion: () => version,
     store: { snapshot, tables: { isPatched: true }, compressionRatio: 0.5 },
     replicas: { get: () => replica },
     transport: { sendSnapshot },
@@ -214,5 +210,5 @@ it.each([
     HEADER.to,
   );
   await vi.waitFor(() => expect(sendSnapshot).toHaveBeenCalled(), WAIT);
-  expect(sendSnapshot.mock.lastCall![1].compressionRatio).toBe(ratio);
+  expect(sendSnapshot.mock.lastCall![1].compressionRatio).toBe(0.5);
 });

@@ -36,27 +36,6 @@ describe('the groups of a new cluster', () => {
     );
   });
 
-  it.each([
-    [1, 3, 1],
-    [2, 3, 1],
-    [3, 3, 1],
-    [5, 5, 1],
-    [4, 3, 2],
-    [6, 3, 2],
-    [7, 3, 3],
-    [3, 1, 3],
-  ])('%i nodes with %i replicas get %i shards at version 9', (count, replicas, shards) => {
-    expect(initialGroups(nodes(count), 'every-node', replicas).slice(1)).toHaveLength(shards);
-  });
-
-  it.each([1, 3, 5])('the shards of version 9 use every node, with %i replicas', (replicas) => {
-    for (let count = replicas; count <= 40; count++) {
-      const plans = initialGroups(nodes(count), 'every-node', replicas).slice(1);
-      const used = plans.flatMap(({ members }) => members.map(({ node }) => node));
-      expect(new Set(used).size).toBe(count);
-    }
-  });
-
   it('the layout does not depend on the order of the bootstrap nodes', () => {
     const forward = initialGroups(nodes(5), 4, 3);
     expect(initialGroups(nodes(5).reverse(), 4, 3)).toEqual(forward);

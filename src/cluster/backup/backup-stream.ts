@@ -6,7 +6,6 @@ import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { constants, deflate, inflate, inflateSync } from 'node:zlib';
 import type { BackupManifest, OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
-import { BACKUP_FORMAT_4_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { isTransient, retryFor } from '../../api/retry.js';
 import { type Clock, repeat } from '../../common/clock.js';
@@ -15,7 +14,7 @@ import { compareChunks, decodeChunkHeader, MAX_CHUNK_BYTES } from '../../rpc/cod
 const MAGIC = Buffer.from('rkv.backup\n');
 /** Also covers the encoding of each type's header and elements, which chunks carry as stored. */
 const FORMAT_VERSION = 4;
-/** The format of 1.0.0-rc.2, from which only the number differs. */
+/** Still read, so that every old backup restores. Only its number differs. */
 const OLD_FORMAT_VERSION = 3;
 const LENGTH_BYTES = 4;
 /** Compression can expand data slightly. */
@@ -26,9 +25,6 @@ const RETRY_MS = 200;
 const RENEW_INTERVAL_MS = 15_000;
 /** A view keeps deleted data on disk, so a consumer that hangs must not hold it forever. */
 export const MAX_STALL_MS = 30 * 60_000;
-
-const formatOf = ({ clusterVersion }: BackupManifest): number =>
-  (clusterVersion ?? 0) >= BACKUP_FORMAT_4_CLUSTER_VERSION ? FORMAT_VERSION : OLD_FORMAT_VERSION;
 
 const compress = promisify(deflate);
 const decompress = promisify(inflate);
@@ -144,7 +140,7 @@ export async function encodeBackup(
   };
   // The header is written with the first chunk. Before `mergeParts` renews the views, a stalled
   // write would let them expire.
-  const header = [MAGIC, Buffer.of(formatOf(manifest)), await toFrame(JSON.stringify(manifest))];
+  const header = [MAGIC, Buffer.of(FORMAT_VERSION), await toFrame(JSON.stringify(manifest))];
   for await (const chunk of chunks) {
     options.onChunk?.(chunk);
     await append(Buffer.concat([...header.splice(0), await toFrame(chunk)]));

@@ -13,8 +13,7 @@ import {
   restoreInProgress,
   type StartRestoreRequest,
 } from '../../api/backup.js';
-import { JSON_DOCUMENTS, LARGE_MEMBERS } from '../../api/cluster-versions.js';
-import { needsClusterVersion, RkvError } from '../../api/errors.js';
+import { RkvError } from '../../api/errors.js';
 import {
   IDEMPOTENCY_DATABASE,
   MAX_USER_DATABASE,
@@ -25,7 +24,7 @@ import { bulk, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { MonoMs } from '../../common/time.js';
 import { clampTime } from '../../kv/commands/expiry.js';
-import { JSON_DOCUMENT, STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
+import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
@@ -33,7 +32,6 @@ import { findValueType, valueType } from '../../kv/types/registry.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
 import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
-import { MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
 import type { ClusterContext } from '../context.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';
@@ -116,21 +114,6 @@ function checkElements({ type, elements }: BackupKey): void {
   }
 }
 
-/** The CLI compares the versions before it starts a restore, but another client may not. */
-function checkClusterVersion(keys: readonly BackupKey[], current: number): void {
-  const check = ({
-    clusterVersion,
-    description,
-  }: typeof JSON_DOCUMENTS | typeof LARGE_MEMBERS): void => {
-    if (current < clusterVersion)
-      throw new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
-  };
-  for (const { type, elements } of keys) {
-    if (type === JSON_DOCUMENT) check(JSON_DOCUMENTS);
-    if (elements.some(({ name }) => name.length > MAX_INLINE_NAME_BYTES)) check(LARGE_MEMBERS);
-  }
-}
-
 /** Whether to start over, so that a stream's unverified chunks never mix with another run's. */
 const mustRestart = (request: StartRestoreRequest, restore: RestoreState): boolean =>
   restore.phase === 'loading' &&
@@ -207,7 +190,6 @@ export class RestoreService {
     if (!keys.every(isSupported))
       throw new RkvError('CORRUPT', 'the backup contains an unknown data type or database');
     for (const key of keys) if (key.database !== PROBE_DATABASE) checkElements(key);
-    checkClusterVersion(keys, this.#deps.meta.clusterVersion);
     const outcomes = await this.#send(
       { kind: 'restore-load', restoreId: id, items: [{ bucket, chunk }] },
       deadline,

@@ -63,7 +63,7 @@ export class LeaderLoads {
     this.#maxRequests = Math.max(0, ...loads.map(({ requests }) => requests));
     const totalRequests = loads.reduce((sum, it) => sum + it.requests + it.followingRequests, 0);
     const totalPercent = this.shards.reduce((sum, shard) => sum + this.cpuPercentOf(shard), 0);
-    const cores = Math.min(1, ...loads.map(({ cpuCores = 1 }) => cpuCores));
+    const cores = Math.min(1, ...loads.map(({ cpuCores }) => cpuCores));
     const cpuMsPerSecond = 1000 * cores * Math.min(1, totalPercent / 100);
     this.#clientBoundRequests = Math.max(1, cpuMsPerSecond / CHEAP_REQUEST_MS, totalRequests / 2);
   }

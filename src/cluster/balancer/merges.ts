@@ -7,7 +7,6 @@
  */
 
 import type { BalanceStep } from '../../api/balance.js';
-import { SPARE_NODES_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import { isFinished, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { currentPlacement, includesNode, isPlaced } from '../metadata/shards.js';
@@ -146,8 +145,7 @@ export function nextMerges(view: ClusterView): readonly BalanceStep[] {
 
 /** Whether the source's replicas may be copied to the target's nodes. */
 function canColocate(view: ClusterView, index: PlannerIndex, { target, source }: Merge): boolean {
-  if (!index.mayRebalance || view.metadata.clusterVersion < SPARE_NODES_CLUSTER_VERSION)
-    return false;
+  if (!index.mayRebalance) return false;
   // With splits disabled, nothing would take the vacated nodes into use again.
   if (view.policy.splitBytes === 0 || view.policy.splitLoad === 0) return false;
   const { bytes } = shardStats(view, source.id);

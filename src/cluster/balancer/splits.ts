@@ -60,7 +60,7 @@ export function maxShardBytes(view: ClusterView, index: PlannerIndex, shard: Sha
   let logFillPerSecond = 0;
   for (const { node } of shard.members) {
     const stats = view.nodes.get(node);
-    // A node of 1.0.0-rc.3 would split a larger shard again whenever it runs the balancer.
+    // Without a report from this node, a larger shard might not fit its disk or log.
     if (stats?.logFillPerSecond === undefined) return movableShardBytes;
     logFillPerSecond += stats.logFillPerSecond;
     // A running snapshot is the second copy, so the space that it has taken still counts.

@@ -29,10 +29,6 @@ export const mostlySpansShards = (loads: readonly NodeLoadReport[]): boolean =>
 
 function shareOf(kind: keyof CommandSpans, loads: readonly NodeLoadReport[]): number {
   const sum = (field: keyof CommandSpans): number =>
-    loads.reduce((total, load) => total + commandSpans(load)[field], 0);
+    loads.reduce((total, load) => total + load.commands[field], 0);
   return sum(kind) / Math.max(1, sum('total'));
 }
-
-/** 1.0.0-rc.2 takes no samples, so its clients are assumed to pipeline unless they follow leaders. */
-const commandSpans = ({ commands, requests, followingRequests }: NodeLoadReport): CommandSpans =>
-  commands ?? { total: requests + followingRequests, crossShard: 0, multiBucket: requests };

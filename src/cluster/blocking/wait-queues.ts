@@ -58,10 +58,7 @@ export interface BlockingDeps {
   readonly messenger: Messenger;
   readonly router: Router;
   readonly scheduler: StepRunner;
-  readonly routing: Pick<
-    Routing,
-    'route' | 'leader' | 'onChange' | 'newSession' | 'clusterVersion'
-  >;
+  readonly routing: Pick<Routing, 'route' | 'leader' | 'onChange' | 'newSession'>;
   /** Timeout of one request, as opposed to the whole wait. */
   readonly options: { readonly requestTimeoutMs: number };
 }

@@ -1,6 +1,5 @@
 /** The life of one blocked command, from its first attempt until it is served or times out. */
 
-import { PACKED_CONDITIONS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { ERRORS, RkvError } from '../../api/errors.js';
 import {
   isArrayReply,
@@ -147,10 +146,7 @@ export class Waiter {
     this.#deps = deps;
     this.#request = request;
     this.#isStreamRead = findSpec(command.name)?.group === 'stream';
-    this.#leavesChecksToLeaders =
-      !this.#isStreamRead &&
-      plan.conditions.length > MAX_CHECKED_KEYS &&
-      deps.routing.clusterVersion() >= PACKED_CONDITIONS_CLUSTER_VERSION;
+    this.#leavesChecksToLeaders = !this.#isStreamRead && plan.conditions.length > MAX_CHECKED_KEYS;
     this.#command = command;
     this.#conditions = plan.conditions;
     this.#unconfirmed = plan.conditions;

@@ -3,7 +3,6 @@
  * the local copy of the metadata, falling back to a linearizable read when that copy lags.
  */
 
-import { DRAINED_BY_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import type { JobRequest, JobStatus } from '../../api/jobs.js';
 import { must } from '../../common/assert.js';
@@ -154,8 +153,7 @@ export class JobService {
     }
     if (plan.kind === 'replace') this.#checkQuorumsWithout(plan.args.node);
     const forResize = jobRequest.kind === 'drain' && jobRequest.forResize;
-    if (forResize && meta.clusterVersion >= DRAINED_BY_CLUSTER_VERSION)
-      return { op: 'start-job', request, plan, forResize };
+    if (forResize) return { op: 'start-job', request, plan, forResize };
     const nodes = plan.kind === 'move' ? [plan.args.to] : [];
     if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
     const downNode = nodes.find(

@@ -1,6 +1,6 @@
 /** A node's identity, and the checksummed JSON format of the files that store it. */
 
-import { SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
+import { FINISH_UPGRADE_HINT, SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { crc32 } from '../../common/checksum.js';
 import type { ImmutableOptions } from '../../config/options.js';
@@ -23,7 +23,8 @@ export interface Identity {
   readonly bootstrapped: boolean;
   /**
    * The highest version that all bootstrap nodes offered in their handshakes. The node uses it without
-   * waiting for the metadata, and refuses peers that do not support it.
+   * waiting for the metadata, and refuses peers that do not support it. It also decides whether leases
+   * are on by default, so it stays as it is when it falls below the supported versions.
    */
   readonly bootstrapVersion?: number;
   /** The options that were fixed when the cluster was created. */
@@ -69,7 +70,7 @@ export interface PeerBoot {
   readonly frame?: number;
 }
 
-/** Format of the data directory. Builds before 1.0.0-rc.2 wrote 1 to 9, which are refused. */
+/** Format of the data directory. Any other is refused. */
 const FORMAT = 10;
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -111,14 +112,26 @@ function unsupported(message: string, isNewer: boolean): RkvError {
 const describeFormat = (format: unknown): string =>
   `has data format ${String(format)}, but this rkv only reads format ${FORMAT}`;
 
-function checkClusterVersion(version: unknown, path: string): void {
+/** @param path - The data directory, or its identity file. */
+export const olderDirectoryError = (path: string, version: unknown): RkvError =>
+  new RkvError(
+    'WRONG_IDENTITY',
+    `${path} belongs to a cluster at version ${version}, but this rkv supports versions from ${SUPPORTED_VERSIONS.min}`,
+    { hint: FINISH_UPGRADE_HINT },
+  );
+
+function checkClusterVersion(fields: Fields, path: string): void {
   const { min, max } = SUPPORTED_VERSIONS;
-  if (typeof version === 'number' && version >= min && version <= max) return;
-  const isNewer = Number(version) > max;
+  const { clusterVersion: version, bootstrapped, bootstrapVersion } = fields;
+  // A node that stopped during its bootstrap has yet to agree on a version. It must be able to
+  // continue, because the nodes that have finished accept no other disk.
+  const isUndecided = bootstrapped === false && bootstrapVersion === undefined;
+  if (typeof version !== 'number' || (version < min && !isUndecided))
+    throw olderDirectoryError(path, version);
+  if (version <= max) return;
   throw unsupported(
-    `${path} belongs to a cluster at version ${String(version)}, ` +
-      `but this rkv supports versions ${isNewer ? `up to ${max}` : `from ${min}`}`,
-    isNewer,
+    `${path} belongs to a cluster at version ${version}, but this rkv supports versions up to ${max}`,
+    true,
   );
 }
 
@@ -129,7 +142,7 @@ export const encodeIdentity = (identity: Identity): string => encodeWithCrc(iden
  */
 export function decodeIdentity(bytes: Buffer, path: string): Identity {
   const { format: _, ...fields } = decodeWithCrc(bytes, path);
-  checkClusterVersion(fields.clusterVersion, path);
+  checkClusterVersion(fields, path);
   const { clusterId, diskId, bootCount, boots, bootstrapped, immutableOptions } = fields;
   const isComplete =
     typeof clusterId === 'string' &&

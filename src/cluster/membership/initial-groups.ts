@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { MIN_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { STORED_VERSIONS } from '../../api/cluster-versions.js';
 import { NO_ADDRESSES } from '../../api/status.js';
 import { must } from '../../common/assert.js';
 import {
@@ -49,14 +49,14 @@ export function initialMetadata(
   return {
     formatVersion: METADATA_VERSION,
     clusterName,
-    clusterVersion: MIN_CLUSTER_VERSION,
+    clusterVersion: STORED_VERSIONS.initial,
     nodes: nodes.map((id) => ({
       id,
       diskId: null,
       addresses: { ...NO_ADDRESSES, peer: peers.get(id) ?? null },
       labels: {},
       release: null,
-      versions: { min: MIN_CLUSTER_VERSION, max: MIN_CLUSTER_VERSION },
+      versions: { min: STORED_VERSIONS.initial, max: STORED_VERSIONS.initial },
       lifecycle: 'serving',
     })),
     shards: shards.map((plan) => ({

@@ -39,7 +39,7 @@ const MemberRequest = Type.Object({
   immutableOptions: Immutables,
   /** The data directory is empty, so the node needs to learn its former replica IDs. */
   fresh: Type.Boolean(),
-  /** The node has `--hold-cluster-version`. 1.0.0-rc.2 ignores this, but holds the version itself. */
+  /** The node has `--hold-cluster-version`. */
   holdsVersion: Type.Optional(Type.Boolean()),
   /** Set by a member that asks to discard its damaged store: the logs in its WAL. */
   rebuild: Type.Optional(Type.Array(LogEnd)),

@@ -202,8 +202,8 @@ export interface ClusterMetadata {
    */
   readonly autoSplitBoundaries: readonly number[];
   /**
-   * The number of nodes when an operator last set the shard count or merged shards. Only the balancer
-   * of 1.0.0-rc.2 reads it. It is still written, so that replicas on both builds stay identical.
+   * The number of nodes when an operator last set the shard count or merged shards. It is never read, but
+   * 1.0.0-rc.4 writes it, and the replicas of both releases must stay identical.
    */
   readonly manuallyShardedNodes?: number;
   /** Merges in progress, at most one per shard. */

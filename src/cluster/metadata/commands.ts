@@ -60,9 +60,8 @@ export type MetaCommand =
   | { readonly op: 'replace-disk'; readonly node: number; readonly diskId: string | null }
   /** Cancels or reverses a drain, so that the node receives replicas again. */
   | { readonly op: 'undrain-node'; readonly node: number }
-  /** Needs `CORDON_CLUSTER_VERSION`. Rejected if another node was cordoned since `ifCordoned` was read. */
+  /** Rejected if another node was cordoned since `ifCordoned` was read. */
   | { readonly op: 'cordon-node'; readonly node: number; readonly ifCordoned: readonly number[] }
-  /** Needs `CORDON_CLUSTER_VERSION`. */
   | { readonly op: 'uncordon-node'; readonly node: number }
   /** The nodes that the metadata leader cannot reach, ascending. */
   | { readonly op: 'report-unreachable'; readonly nodes: readonly number[] }
@@ -73,7 +72,7 @@ export type MetaCommand =
       readonly op: 'start-job';
       readonly request: string;
       readonly plan: JobPlan;
-      /** The drain belongs to a resize. Needs `DRAINED_BY_CLUSTER_VERSION`. */
+      /** The drain belongs to a resize. */
       readonly forResize?: true;
     }
   | { readonly op: 'cancel-job'; readonly job: number }

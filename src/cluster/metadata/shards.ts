@@ -3,7 +3,7 @@
  * new replicas, and apply the shards' reports.
  */
 
-import { HOST_LABEL_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { STORED_VERSIONS } from '../../api/cluster-versions.js';
 import { minBy } from '../../common/ranking.js';
 import { effectiveReplicationFactor } from '../../shard/bootstrap.js';
 import type { BucketRange, Descriptor, MergeState } from '../../shard/descriptor.js';
@@ -160,9 +160,9 @@ export function pickTargetNode(
   const sameKind = remaining.filter(
     (member) => isReadReplica(metadata, member) === needsReadReplica,
   );
-  // This runs as the metadata log applies, so replicas on 1.0.0-rc.2 must pick the same node.
+  // This runs as the metadata log applies, so a replay must pick the node that was picked then.
   const overlap = (labels: NodeRecord['labels']): number =>
-    metadata.clusterVersion >= HOST_LABEL_CLUSTER_VERSION
+    metadata.clusterVersion >= STORED_VERSIONS.hostLabel
       ? domainOverlap(labels, sameKind.map(labelsOf))
       : Number(remaining.some((member) => sharesZone(labels, labelsOf(member))));
   const candidates = metadata.nodes

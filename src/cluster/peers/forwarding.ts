@@ -1,9 +1,6 @@
 /** Forwarding of client requests to the node that leads their shard: both ends of the RPC. */
 
-import {
-  REMOTE_PHASES_CLUSTER_VERSION,
-  SCRIPT_ID_CLUSTER_VERSION,
-} from '../../api/cluster-versions.js';
+import { SCRIPT_ID_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../api/limits.js';
 import { replyBytes, toRecorded } from '../../api/reply.js';
@@ -182,7 +179,6 @@ export function serveForwards(
   clock: Clock,
   scheduler: StepRunner,
   relay: Forward,
-  clusterVersion: () => number,
   memory: MemoryBudget,
 ): void {
   const sources = newSourceCache(memory);
@@ -198,8 +194,7 @@ export function serveForwards(
       if (relayedTimes !== undefined) trace.attribute(relayedTimes);
       const now = clock.monotonic();
       trace.stop(now);
-      const reportsTimes =
-        now - receivedAt >= MIN_REPORTED_MS && clusterVersion() >= REMOTE_PHASES_CLUSTER_VERSION;
+      const reportsTimes = now - receivedAt >= MIN_REPORTED_MS;
       respondToForward(forward.kind, result, reportsTimes ? trace.times : undefined, respond);
     };
     const replica = raftStore.replicas.get(forward.group);

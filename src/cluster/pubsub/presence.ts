@@ -2,11 +2,10 @@
  * Tracks which nodes may have subscribers, so that publishers can skip the others.
  *
  * Each node announces one flag to each peer. A peer counts as having subscribers until it says
- * otherwise on the current connection, which covers restarts, joins and older releases. Calls on one
+ * otherwise on the current connection, which covers restarts and joins. Calls on one
  * connection arrive in order, so announcements need no sequence numbers.
  */
 
-import { PRESENCE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
@@ -24,7 +23,6 @@ export interface PresenceDeps {
   readonly clock: Clock;
   readonly messenger: Messenger;
   readonly options: { readonly electionMs: number };
-  readonly meta: { readonly clusterVersion: number };
   /** Returns the connected peers, including silent ones. */
   readonly connectedPeers: () => Iterable<NodeId>;
   /** Returns the connected peers that have sent a heartbeat within an election timeout. */
@@ -138,8 +136,8 @@ export class SubscriberPresence {
   }
 
   async #updatePeer(peer: NodeId): Promise<void> {
-    const { messenger, meta, options } = this.#deps;
-    const flag = this.#lingerTicks > 0 || meta.clusterVersion < PRESENCE_CLUSTER_VERSION;
+    const { messenger, options } = this.#deps;
+    const flag = this.#lingerTicks > 0;
     const last = this.#lastSent.get(peer) ?? ASSUMED;
     if (last.flag === flag && last.state !== 'failed') return;
     // A subscriber would not wait for this peer, whose first heartbeat may just not have arrived yet.

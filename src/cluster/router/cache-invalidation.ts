@@ -8,7 +8,6 @@
  * But then this node could not have committed its change.
  */
 
-import { DISCONNECTED_NODES_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { sleep } from '../../common/clock.js';
 import { nodeId } from '../../shard/ids.js';
 import type { ClusterContext } from '../context.js';
@@ -22,7 +21,10 @@ const CACHE_LEASE_WAIT_MS = 1.1 * CACHE_LEASE_MS;
 /** Covers a cache lease, the leader lease behind its read, and the time that an invalidation takes. */
 const DISCONNECTED_MS = 3 * CACHE_LEASE_MS;
 
-/** The nodes that have been disconnected for `DISCONNECTED_MS`, or `true` at an older cluster version. */
+/**
+ * The nodes that have been disconnected for `DISCONNECTED_MS`. A node of 1.0.0-rc.4 answers `true`
+ * until it has applied the rise to cluster version 11.
+ */
 type Confirmation = readonly number[] | true;
 
 export type CacheName = 'scripts' | 'functions';
@@ -41,7 +43,6 @@ export const clusterInvalidation =
       raftStore.heartbeats.disconnectedMs(nodeId(id)) >= DISCONNECTED_MS;
     const call = messenger.define('invalidateScripts', (cache: CacheName): Confirmation => {
       invalidate(cache);
-      if (meta.clusterVersion < DISCONNECTED_NODES_CLUSTER_VERSION) return true;
       return meta.metadata.nodes.map(({ id }) => id).filter(isDisconnected);
     });
     return async (cache) => {

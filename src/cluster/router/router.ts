@@ -7,8 +7,7 @@
  * after the commit, and never for a discarded attempt. The request completes once they are delivered.
  */
 
-import { ATOMIC_COMMAND, JSON_DOCUMENTS } from '../../api/cluster-versions.js';
-import { needsClusterVersion, RkvError } from '../../api/errors.js';
+import { RkvError } from '../../api/errors.js';
 import { MAX_REQUEST_BYTES } from '../../api/limits.js';
 import {
   type ChannelMessage,
@@ -34,11 +33,9 @@ import {
 import { Phase } from '../../common/trace.js';
 import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
-import { ATOMIC } from '../../kv/commands/transaction.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import {
   type CommandRequest,
-  commandsOf,
   groupRequest,
   isPublishRequest,
   membersOf,
@@ -58,7 +55,6 @@ import { deadlineAfter } from './deadline.js';
 import { OperationClient } from './operation-client.js';
 import { hasOmittedReply, recoverReads } from './recover-reads.js';
 import { RoutingContext } from './routing-context.js';
-import type { Routing } from './routing-table.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import type { ScriptLog } from './script-log.js';
 import { ShardRequest } from './shard-request.js';
@@ -107,9 +103,7 @@ export class ShardRouter implements Router {
     const routed = original.onKeyReport === undefined ? original : withKeyReports(original);
     const { work } = routed;
     const finish: OnResult = (result) => this.#finish(routed, result, done);
-    const tooNew = checkNewCommands(work, this.#context.routing);
-    if (tooNew !== null) done(tooNew);
-    else if (isPublishRequest(work)) void this.#publishNow(routed, work).then(done);
+    if (isPublishRequest(work)) void this.#publishNow(routed, work).then(done);
     else if (work.kind === 'command' && work.spec.plan !== undefined)
       this.#executeKeyspaceWide(routed, work, done);
     else if (work.kind === 'group' && work.members.some(isPublishRequest)) {
@@ -256,28 +250,6 @@ export class ShardRouter implements Router {
         : (reply[i] as Reply),
     );
   }
-}
-
-/**
- * Refuses the commands that an older node may lack. As a leader, it would answer them with `not-leader`,
- * so they would be retried until their deadline.
- */
-function checkNewCommands(request: Request, routing: Routing): RkvError | null {
-  const current = routing.clusterVersion();
-  const { clusterVersion, description } = JSON_DOCUMENTS;
-  if (current >= clusterVersion && current >= ATOMIC_COMMAND.clusterVersion) return null;
-  const release = ATOMIC_COMMAND.missingInRelease;
-  for (const { spec } of commandsOf(request)) {
-    if (spec.group === 'json' && current < clusterVersion)
-      return new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
-    const oldNode = spec.name === ATOMIC ? routing.findNodeOnRelease(release) : undefined;
-    if (oldNode !== undefined)
-      return new RkvError(
-        'UNKNOWN_COMMAND',
-        `node ${oldNode} runs ${release}, which lacks RKV.ATOMIC; upgrade every node`,
-      );
-  }
-  return null;
 }
 
 /** Asks for a key report, except from a read command whose arguments name all of its keys. */

@@ -110,9 +110,6 @@ export function createRouting(
     /** The current `notify-keyspace-events` mask. */
     keyspaceEvents: raftStore.keyspaceEvents,
     clusterVersion: () => meta.clusterVersion,
-    /** The ID of a node that last registered with this release, if there is one. */
-    findNodeOnRelease: (release: string) =>
-      meta.metadata.nodes.find((each) => each.release === release)?.id,
     /** Null until there is a routing table and the cluster time, which request IDs contain, is known. */
     route: (bucket: number) =>
       raftStore.clusterClock.trusted ? (table.routes[bucket] ?? null) : null,

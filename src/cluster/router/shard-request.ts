@@ -22,7 +22,6 @@
  * - No error may say that the write was not applied. It can only fail with `OUTCOME_UNKNOWN`.
  */
 
-import { LEASE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { ERRORS, RkvError } from '../../api/errors.js';
 import { LINEARIZABLE, type RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
@@ -381,9 +380,7 @@ export class ShardRequest {
   #read(route: ShardRoute): void {
     const { routing } = this.#context;
     const { deadline, read, work, trace } = this.#routed;
-    // A leader of 1.0.0-rc.2 would spend two rounds on a lease read, or rely on its longer lease.
-    const isLeaseTooNew = read.kind === 'lease' && routing.clusterVersion() < LEASE_CLUSTER_VERSION;
-    const mode = read.kind === 'follower' || isLeaseTooNew ? LINEARIZABLE : read;
+    const mode = read.kind === 'follower' ? LINEARIZABLE : read;
     const local = routing.local(route.group);
     const node = this.#replicas.pick(route, this.#tries);
     // A scan takes several steps, and must not span a split or merge.

@@ -179,9 +179,7 @@ function cpuBottlenecks(nodes: readonly MeasuredNode[], observed: Observations):
 
 function hotKey(node: MeasuredNode): Finding[] {
   const shards = node.groups.filter(({ group }) => group !== META_GROUP);
-  const executed = sum(
-    shards.map((it) => it.commandsPerSecond ?? it.readsPerSecond + it.writesPerSecond),
-  );
+  const executed = sum(shards.map((it) => it.commandsPerSecond));
   // A node that mostly forwards is not limited by the few commands that it executes.
   const commands = Math.max(executed, requestRate(node.load));
   return shards.flatMap(({ group, hottest: [key] }): Finding[] => {
@@ -221,9 +219,7 @@ function crossShardRequests(
   { options }: Observations,
 ): Finding[] {
   const loads = nodes.map(({ load }) => load);
-  // 1.0.0-rc.2 takes no samples, so the balancer only assumes that its clients pipeline.
-  const isSampled = loads.every(({ commands }) => commands !== undefined);
-  if (nodes.length === 1 || !isSampled || gainsFromSharding(loads)) return [];
+  if (nodes.length === 1 || gainsFromSharding(loads)) return [];
   const effect = mostlySpansShards(loads)
     ? 'Pipelines or multi-key commands span shards, which takes several times the CPU.'
     : 'The balancer does not split, because pipelines or multi-key commands would span shards.';

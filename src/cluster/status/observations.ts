@@ -33,7 +33,7 @@ export const subject = (nodes: readonly NodeStatus[], singular: string, plural: 
     ? `Node ${ids(nodes)} ${singular}`
     : `Nodes ${ids(nodes).join(', ')} ${plural}`;
 
-/** Empty if the node is down or runs 1.0.0-rc.3. */
+/** Empty if the node is down. */
 export const conditionsOf = (
   { id }: NodeStatus,
   { reports }: Observations,

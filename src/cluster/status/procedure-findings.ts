@@ -1,7 +1,7 @@
 /** Findings about procedures that an operator has begun and must finish: restores, imports, upgrades, maintenance and pauses. */
 
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
-import { LEASE_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
+import { SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
 import type { Finding, NodeStatus } from '../../api/status.js';
 import { findNode, mayVote } from '../metadata/cluster-metadata.js';
 import {
@@ -55,10 +55,9 @@ function* restores(observed: Observations): Iterable<ClusterFinding> {
 
 function importFinding({ status, metadata, reports, now }: Observations): ClusterFinding {
   const conditions = [...reports.values()].map((report) => report.conditions);
-  const appliedUntil = Math.max(0, ...conditions.map((it) => it?.importAppliedUntil ?? 0));
+  const appliedUntil = Math.max(0, ...conditions.map((it) => it.importAppliedUntil));
   const lagMs = now - appliedUntil;
-  // The importer may use a node of 1.0.0-rc.3, which does not report its calls.
-  const silenceMs = Math.min(lagMs, ...conditions.map((it) => it?.restorePollAgeMs ?? 0));
+  const silenceMs = Math.min(lagMs, ...conditions.map((it) => it.restorePollAgeMs));
   // During an outage, a running importer is silent too.
   const isServing = [status.meta, ...status.shards].every(({ leader }) => leader !== null);
   if (isServing && silenceMs >= IMPORTER_SILENCE_MS)
@@ -177,7 +176,7 @@ function shardsOutsideZone({ status, metadata, options: { leaderZone } }: Observ
 }
 
 function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {
-  const { status, metadata, options, usesLeases } = observed;
+  const { metadata, options, usesLeases } = observed;
   const remedy = stoppedBalancer(observed);
   if (remedy !== null)
     yield {
@@ -185,11 +184,7 @@ function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {
       summary: 'Shards are not split or moved, and the replicas of a failed node are not replaced.',
       remedy,
     };
-  if (
-    !usesLeases &&
-    options.leaderLeases === 'auto' &&
-    status.cluster.version >= LEASE_CLUSTER_VERSION
-  )
+  if (!usesLeases && options.leaderLeases === 'auto')
     yield {
       kind: 'leases-off',
       summary: 'An upgrade has left leader leases off, so reads wait for a quorum round trip.',

@@ -5,7 +5,6 @@
 
 import { isUtf8 } from 'node:buffer';
 import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
-import { DRAINED_BY_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type {
   ApplyFailure,
   ClusterStatus,
@@ -55,11 +54,11 @@ export interface GroupReport {
   readonly applyFailure?: ApplyFailure | null;
   readonly keys: number;
   readonly bytes: number;
-  /** The rates of `LoadSampler.totals`. 1.0.0-rc.2 counts a group of pipelined commands as one. */
+  /** The rates of `LoadSampler.totals`. */
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
-  /** The rate of `LoadSampler.commands`, of which `hottest` is a part. 1.0.0-rc.2 omits it. */
-  readonly commandsPerSecond?: number;
+  /** The rate of `LoadSampler.commands`, of which `hottest` is a part. */
+  readonly commandsPerSecond: number;
   /** The bucket boundary that best halves the load, and the lighter half's share. Leaders only. */
   readonly loadSplit: { readonly bucket: number; readonly lighterFraction: number } | null;
   /** Based on the requests that this node served. */
@@ -83,11 +82,11 @@ export interface NodeLoadReport {
   readonly cpuPercent: number;
   /** Percentage of the time, beyond `cpuPercent`, that the main thread waited for a core. */
   readonly waitPercent: number;
-  /** The node's CPU quota, or else the machine's cores. 1.0.0-rc.2 omits it. */
-  readonly cpuCores?: number;
-  /** Commands per second that this node has routed. 1.0.0-rc.2 omits it. */
-  readonly commands?: Readonly<CommandSpans>;
-  /** The store's point reads. 1.0.0-rc.3 and the memory engine omit it. */
+  /** The node's CPU quota, or else the machine's cores. */
+  readonly cpuCores: number;
+  /** Commands per second that this node has routed. */
+  readonly commands: Readonly<CommandSpans>;
+  /** The store's point reads. The memory engine omits it. */
   readonly storeReads?: {
     /** Percentage of the time that the main thread was blocked in a read, or idle behind a backlog. */
     readonly diskWaitPercent: number;
@@ -133,17 +132,16 @@ export interface NodeReport {
   readonly node: Omit<NodeStatus, 'leaders' | 'replicas' | 'state'>;
   readonly groups: readonly GroupReport[];
   readonly load: NodeLoadReport;
-  /** 1.0.0-rc.3 omits it. */
-  readonly conditions?: NodeConditions;
+  readonly conditions: NodeConditions;
   /** Set while the node waits to rebuild its store. 1.0.0-rc.4 omits it. */
   readonly storeDamage?: StoreDamageReport | undefined;
   /** Whether the disk is failing a read, even if not yet for long. 1.0.0-rc.4 omits it. */
   readonly hasFailingRead?: boolean;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;
-  /** The fraction of the node's retained log that one second of writes fills. 1.0.0-rc.3 omits it. */
-  readonly logFillPerSecond?: number;
-  /** See `StoreTables` and `NodeState.compressionRatio`. 1.0.0-rc.3 and the memory engine omit it. */
+  /** The fraction of the node's retained log that one second of writes fills. */
+  readonly logFillPerSecond: number;
+  /** See `StoreTables` and `NodeState.compressionRatio`. The memory engine omits it. */
   readonly tables?: {
     readonly isPatched: boolean;
     readonly isCompressed: boolean;
@@ -391,10 +389,9 @@ export function clusterStatus(
   const nodes = metadata.nodes.map((node) => {
     const status = nodeStatus(node, reports.get(node.id as NodeId), [meta, ...shards]);
     const origin = drainedBy(metadata, node.id);
-    const isKnown = origin !== null && metadata.clusterVersion >= DRAINED_BY_CLUSTER_VERSION;
     return {
       ...status,
-      ...(isKnown && { drainedBy: origin }),
+      ...(origin !== null && { drainedBy: origin }),
       ...(isCordoned(metadata, node.id) && { cordoned: true }),
     };
   });

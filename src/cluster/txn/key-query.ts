@@ -98,7 +98,7 @@ async function* walkKeys(
       buckets,
     });
     const [next, names, , expiries] = reply as OperationResults['walk-keys'];
-    if (expiries) filter.merge(expiries);
+    filter.merge(expiries);
     yield { names, hasMore: next !== null };
     position = next && decodePosition(next);
     count -= names.length;
@@ -122,7 +122,7 @@ async function* listKeys(send: Broadcast, query: KeyQuery, filter: ExpiryFilter)
     const pages: ScanReply[] = [];
     for (const [next, found, expiries] of await send({ kind: 'scan-keys', ...scan })) {
       pages.push([next, found]);
-      if (expiries) filter.merge(expiries);
+      filter.merge(expiries);
     }
     const [cursor, items] = mergePages(options, pages) as ScanReply;
     yield { names: items.map(([key]) => key), hasMore: cursor !== null };

@@ -16,7 +16,6 @@
  * @see docs/internals/transactions.md
  */
 
-import { DISK_REPORT_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { errorReply } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
@@ -163,8 +162,7 @@ export class LockingAttempt extends Attempt {
     this.#isLong = txn.mode.kind === 'worker';
     this.#restoreRole = restoreRole(work);
     this.#ignoresExpiry = isImportBatch(work);
-    this.#isJudgedByWrites =
-      deps.routing.clusterVersion() >= DISK_REPORT_CLUSTER_VERSION && isJudgedByWrites(work);
+    this.#isJudgedByWrites = isJudgedByWrites(work);
     this.#staging = this.#chooseStaging();
     this.time = new AttemptClock({
       // A leader answers a lock with its current time, so no other lower bound is needed.

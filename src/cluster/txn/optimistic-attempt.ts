@@ -13,7 +13,6 @@
  * @see docs/internals/transactions.md, "Read-only requests"
  */
 
-import { ONE_ROUND_READ_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { must } from '../../common/assert.js';
 import type { MonoMs } from '../../common/time.js';
 import { firstExpiry } from '../../kv/handler/source.js';
@@ -141,11 +140,7 @@ export class OptimisticAttempt extends Attempt {
 
   /** With a replica of every shard, the plain read is free, and the validation is the only round. */
   #prefersOneRound(items: readonly ReadItem[]): boolean {
-    return (
-      this.txn.needsSnapshot &&
-      this.deps.routing.clusterVersion() >= ONE_ROUND_READ_CLUSTER_VERSION &&
-      items.some(({ bucket }) => this.localShard(bucket) === null)
-    );
+    return this.txn.needsSnapshot && items.some(({ bucket }) => this.localShard(bucket) === null);
   }
 
   /** Reads with the requested consistency, and counts the keys that had their values before it began. */

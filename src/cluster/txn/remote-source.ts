@@ -12,7 +12,6 @@
  * values of the following keys, or the siblings of a page.
  */
 
-import { COLD_OPERATION_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { toRkvError } from '../../api/errors.js';
 import { MAX_BATCH_BYTES } from '../../api/limits.js';
 import { isGroupResult } from '../../api/reply.js';
@@ -643,8 +642,7 @@ export class RemoteSource implements TxnSource {
     const ahead = siblings.filter(
       (each) => fitsReadAhead(each, readAheadBytes) && !this.#fetchedPage(tree, each),
     );
-    const isLookup =
-      !isScan && growth === 1 && this.clusterVersion >= COLD_OPERATION_CLUSTER_VERSION;
+    const isLookup = !isScan && growth === 1;
     return pagesItem(tree.key, [ref, ...ahead], {
       subtreeBytes: readAheadBytes,
       ...(isLookup && { isLookup }),

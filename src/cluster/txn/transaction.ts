@@ -5,7 +5,6 @@
  * @see docs/internals/transactions.md, "The retry loop"
  */
 
-import { SHARED_INTENT_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { ERRORS, RkvError } from '../../api/errors.js';
 import { type ErrorReply, errorReply, type Result } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
@@ -82,10 +81,7 @@ export type Transition =
 
 /** A request's ID is part of its `Identity` instead. */
 export type TransactionRequest = Omit<Routed, 'requestId'>;
-export type Environment = Pick<
-  Routing,
-  'clock' | 'clusterNow' | 'clusterVersion' | 'maxBusyMs' | 'metrics' | 'grace'
->;
+export type Environment = Pick<Routing, 'clock' | 'clusterNow' | 'maxBusyMs' | 'metrics' | 'grace'>;
 
 /** Any result without `memberResults` makes a group's members run alone. No client sees it. */
 const DISSOLVED: Result = { reply: errorReply('CANCELLED', 'ERR the group was dissolved') };
@@ -145,9 +141,7 @@ export class Transaction {
     this.seed = seed;
     this.memberIds = memberIds;
     this.mode = this.#firstMode();
-    this.sharesLocks =
-      environment.clusterVersion() >= SHARED_INTENT_CLUSTER_VERSION &&
-      !hasWritingScript(request.work);
+    this.sharesLocks = !hasWritingScript(request.work);
     const isLarge = request.work.bytes >= LARGE_REQUEST_BYTES && memberIds === null;
     this.leaseMs = isLarge ? LONG_TXN_LEASE_MS : TXN_LEASE_MS;
     const now = environment.clock.monotonic();

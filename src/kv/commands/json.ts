@@ -254,8 +254,8 @@ function arrayIndex(txn: Txn, args: Args): Reply {
 
 // Writes
 
-function store({ txn, key }: Target, text: Uint8Array, event: KeyspaceEvent): void {
-  writeDocument(txn, key, text);
+function store({ key }: Target, text: Uint8Array, event: KeyspaceEvent): void {
+  writeDocument(key, text);
   key.notify(event);
 }
 
@@ -390,7 +390,7 @@ function deleteMatches(txn: Txn, args: Args): Reply {
     const text = editor.finish();
     // As in Redis 8, the key disappears with the last member or element of its root.
     if (isEmptyContainer(text) && optionToken(args[2]) !== 'KEEPROOT') key.delete();
-    else writeDocument(txn, key, text);
+    else writeDocument(key, text);
   }
   key.notify('json.del');
   return count;

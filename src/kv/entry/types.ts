@@ -1,6 +1,5 @@
 /** Payloads of Raft log entries. See `codec.ts` for the encoding. */
 
-import { ENTRY_VERSION_10_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { RecordedResult } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import type { ByteKey, Patch } from '../../common/bytes.js';
@@ -161,10 +160,10 @@ export type EntryPayload =
     };
 
 /**
- * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
- * version is written only once the cluster version shows that every node supports it.
+ * The highest entry version this build can apply. A replica stops at an entry with a higher one. It is
+ * also the version of new entries with writes, so writing a higher one needs a cluster version gate.
  */
-export const ENTRY_VERSION = ENTRY_VERSION_10_CLUSTER_VERSION;
+export const ENTRY_VERSION = 10;
 
-/** The oldest apply version that this build supports. */
+/** The version of every entry without writes, and of the writes that an old log may still hold. */
 export const MIN_ENTRY_VERSION = 9;

@@ -440,7 +440,7 @@ export class ShardSource implements TxnSource {
     const { now, wallOffsetMs, clusterVersion } = this;
     const { records } = this.#ensureLoader();
     const source = new ShardSource(this.#state, null, command, this.#seed);
-    source.#loader = new RequestLoader(this.#state, command, clusterVersion, records);
+    source.#loader = new RequestLoader(this.#state, command, records);
     const time = { now, wallOffsetMs, clusterVersion, budget: DRY_RUN_BUDGET, logTimeSynced: true };
     source.begin(time, null);
     const outcome = source.run(command);
@@ -448,7 +448,7 @@ export class ShardSource implements TxnSource {
   }
 
   #ensureLoader(): RequestLoader {
-    this.#loader ??= new RequestLoader(this.#state, this.work, this.clusterVersion);
+    this.#loader ??= new RequestLoader(this.#state, this.work);
     return this.#loader;
   }
 

@@ -1,6 +1,5 @@
 /** Implements `Key` by buffering changes on top of a `TxnSource`. */
 
-import { LARGE_MEMBERS } from '../../api/cluster-versions.js';
 import {
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
@@ -13,11 +12,7 @@ import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../commo
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import {
-  CELL_OVERHEAD_BYTES,
-  countCells,
-  MAX_INLINE_NAME_BYTES,
-} from '../../storage/tree/cells.js';
+import { CELL_OVERHEAD_BYTES, countCells } from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
@@ -40,8 +35,7 @@ import { type Element, type ElementRange, type Key, NONE, STRING, type Txn } fro
 import type { UndoLog } from './undo-log.js';
 
 /** The part of a transaction that its keys use. */
-export interface KeyOwner
-  extends Pick<Txn, 'isExpired' | 'charge' | 'checkSize' | 'requireClusterVersion'> {
+export interface KeyOwner extends Pick<Txn, 'isExpired' | 'charge' | 'checkSize'> {
   readonly source: TxnSource;
   /** Null while keyspace notifications are off. */
   readonly notifier: Notifier | null;
@@ -564,9 +558,7 @@ export class BufferedKey implements Key {
 
   #checkElement({ name, value }: Element): void {
     if (value.length > MAX_STORED_VALUE_BYTES) throw VALUE_TOO_LARGE;
-    if (name.length <= MAX_INLINE_NAME_BYTES) return;
     if (name.length > MAX_STORED_NAME_BYTES) throw MEMBER_TOO_LARGE;
-    this.#txn.requireClusterVersion(LARGE_MEMBERS.clusterVersion, LARGE_MEMBERS.description);
   }
 
   #beginTreeWrite(): KeyState {

@@ -1,6 +1,5 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
 
-import { LOG_MESSAGE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { needsClusterVersion } from '../../api/errors.js';
 import type { NameRange } from '../../api/key-range.js';
 import {
@@ -241,8 +240,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   log(level: ScriptLogLevel, text: string): void {
-    if (this.source.clusterVersion >= LOG_MESSAGE_CLUSTER_VERSION)
-      this.publish(logMessage(level, text));
+    this.publish(logMessage(level, text));
   }
 
   countReceivers(audience: Audience, channel: Uint8Array): number {

@@ -126,7 +126,7 @@ export interface Txn {
   /**
    * Call before writing anything that the nodes of an earlier release could not apply or read.
    *
-   * @param feature - The subject of the error message, such as "a member of over 32768 bytes".
+   * @param feature - The subject of the error message, such as "the global variable 'server'".
    * @throws {CommandError} `CONFLICT` until the cluster version has reached `version`.
    * @see docs/compatibility.md
    */
@@ -135,7 +135,7 @@ export interface Txn {
   /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
   publish(message: ChannelMessage): void;
 
-  /** Like `publish`, for a line of latin1 text in the node's log. Ignored before cluster version 10. */
+  /** Like `publish`, for a line of latin1 text in the node's log. */
   log(level: ScriptLogLevel, text: string): void;
 
   /** Counts the subscriptions in the cluster that would receive a message now. Needs a coordinator. */

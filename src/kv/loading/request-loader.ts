@@ -6,7 +6,6 @@
  * @see docs/internals/cold-data.md
  */
 
-import { COLD_OPERATION_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import type {
@@ -36,11 +35,10 @@ type Need = NonNullable<PrefetchRequest['need']>;
 /** Runs a command and discards its outcome. Returns the load for its first miss, if it has one. */
 type DryRun = (command: CommandRequest) => Promise<void> | undefined;
 
-function mayBecomeLong(work: ShardWork, clusterVersion: number): boolean {
+function mayBecomeLong(work: ShardWork): boolean {
   if (isRequest(work)) return work.kind !== 'command' || !work.spec.isBounded;
   // After its locks and reads, an attempt may have committed, so its other operations must complete.
-  const isShortFetch = work.kind === 'read-keys' || (work.kind === 'lock' && !work.isLong);
-  return isShortFetch && clusterVersion >= COLD_OPERATION_CLUSTER_VERSION;
+  return work.kind === 'read-keys' || (work.kind === 'lock' && !work.isLong);
 }
 
 /** The loads of one request or operation, across its runs. */
@@ -57,16 +55,11 @@ export class RequestLoader {
   #declaredNeed: Need | null = null;
   #hasLoadedAhead = false;
 
-  constructor(
-    state: ShardState,
-    work: ShardWork,
-    clusterVersion: number,
-    records = new Loader(state),
-  ) {
+  constructor(state: ShardState, work: ShardWork, records = new Loader(state)) {
     this.records = records;
     this.#state = state;
     this.#work = work;
-    this.#mayBecomeLong = mayBecomeLong(work, clusterVersion);
+    this.#mayBecomeLong = mayBecomeLong(work);
     this.#startedAt = state.clock.monotonic();
   }
 

@@ -209,7 +209,7 @@ const KEYS = list(text);
 const BUCKETS = list(byte);
 const KEY_RANGES = list(KEY_RANGE);
 const INTENT_REPLIES = list(INTENT_REPLY);
-/** `shared` is a prepared intent that ends with its `sharedKeys`, which 1.0.0-rc.2 cannot read. */
+/** `shared` is a prepared intent that ends with its `sharedKeys`. */
 const INTENT_FORMAT = oneOf('intent state', ['prepared', 'committed', 'shared']);
 
 export const INTENT = layout<Intent>(

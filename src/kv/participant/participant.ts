@@ -10,10 +10,6 @@
  * @see docs/internals/transactions.md
  */
 
-import {
-  SHARED_INTENT_CLUSTER_VERSION,
-  UNUSED_SINCE_CLUSTER_VERSION,
-} from '../../api/cluster-versions.js';
 import { isGroupResult } from '../../api/reply.js';
 import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
@@ -369,8 +365,7 @@ export class Participant {
     return null;
   }
 
-  #unusedSince(items: readonly ReadItem[]): EpochMs | undefined {
-    if (this.#source.clusterVersion < UNUSED_SINCE_CLUSTER_VERSION) return undefined;
+  #unusedSince(items: readonly ReadItem[]): EpochMs {
     let since = 0;
     for (const { key } of items)
       since = Math.max(since, this.#timestamps.unusedSince(keyIdName(key)));
@@ -384,7 +379,6 @@ export class Participant {
       // A key keeps its mode. New keys are exclusive: holders skip the queue, so overlapping ones
       // could otherwise starve a writer.
       if (held !== undefined) return this.#locks.isSharing(held, item.key);
-      if (this.#source.clusterVersion < SHARED_INTENT_CLUSTER_VERSION) return false;
       // An exclusive request waits for a range lock. Expired keys in the range cannot be purged, so a
       // stream of shared intents on them would keep the range's holder from preparing.
       return item.isShared === true && this.#locks.findRange(item.key) === undefined;

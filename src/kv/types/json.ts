@@ -4,7 +4,6 @@
  * @see docs/guide/json.md
  */
 
-import { JSON_DOCUMENTS } from '../../api/cluster-versions.js';
 import { MAX_VALUE_BYTES } from '../../api/limits.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { JSON_DOCUMENT, type Key, type Txn } from '../handler/txn.js';
@@ -39,11 +38,11 @@ export const readDocument = (txn: Txn, key: Key): JsonNode | null =>
  * Creates or replaces a key's document, and keeps its expiry.
  *
  * @param text - Canonical text, from `parseJson` or a `JsonEditor`.
- * @throws {CommandError} If the key holds another type, the text is too long, or the cluster version too low.
+ * @throws {CommandError} If the key holds another type, or the text is too long.
  */
-export function writeDocument(txn: Txn, key: Key, text: Uint8Array): void {
-  if (!key.holds(JSON_DOCUMENT))
-    txn.requireClusterVersion(JSON_DOCUMENTS.clusterVersion, JSON_DOCUMENTS.description);
+export function writeDocument(key: Key, text: Uint8Array): void {
+  // Throws for a key of another type.
+  key.holds(JSON_DOCUMENT);
   if (text.length > MAX_VALUE_BYTES) throw DOCUMENT_TOO_LARGE;
   const { expiresAt } = key;
   // Editing the old tree instead would log every intermediate version that a transaction writes.
@@ -60,6 +59,6 @@ export const JSON_TYPE: ValueType<'ReJSON-RL'> = {
     if (name !== '' || !parseJson(value, UNMETERED).equals(value)) throw BAD_FORMAT;
   },
   restore(txn, key, texts) {
-    for (const text of texts) writeDocument(txn, key, parseJson(text, txn));
+    for (const text of texts) writeDocument(key, parseJson(text, txn));
   },
 };

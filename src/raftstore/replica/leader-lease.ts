@@ -7,7 +7,6 @@
  * @see docs/adr/0047-short-leader-leases.md
  */
 
-import { LEASE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { Raft } from '../../raft/types.js';
 import type { LogIndex, Term } from '../../shard/ids.js';
@@ -27,7 +26,7 @@ export interface LeaseStart {
   readonly wall: EpochMs;
 }
 
-type Deps = Pick<ReplicaContext, 'clock' | 'clusterVersion' | 'usesLeases'>;
+type Deps = Pick<ReplicaContext, 'clock' | 'usesLeases'>;
 
 export class LeaderLease {
   readonly #deps: Deps;
@@ -39,9 +38,9 @@ export class LeaderLease {
     this.#raft = raft;
   }
 
-  /** Whether the cluster's version and settings let leaders rely on leases. */
+  /** Whether the cluster's settings let leaders rely on leases. */
   get isEnabled(): boolean {
-    return this.#deps.usesLeases() && this.#deps.clusterVersion() >= LEASE_CLUSTER_VERSION;
+    return this.#deps.usesLeases();
   }
 
   /** Call before requesting a round. Returns null if the round cannot yield a lease. */

@@ -430,8 +430,12 @@ export class WriteQueue {
   propose(propose: Propose): boolean {
     for (let entry = this.#unproposed[0]; entry !== undefined; entry = this.#unproposed[0]) {
       const { timestamp, batches } = entry;
-      const applyVersion = Math.min(this.#context.clusterVersion(), ENTRY_VERSION);
-      const payload: EntryPayload = { kind: 'writes', timestamp, batches, applyVersion };
+      const payload: EntryPayload = {
+        kind: 'writes',
+        timestamp,
+        batches,
+        applyVersion: ENTRY_VERSION,
+      };
       entry.encoded ??= encodeEntry(payload);
       const proposal = propose(payload, entry.encoded);
       if (!proposal.ok) return false;

@@ -124,7 +124,7 @@ export interface SnapshotHeader {
   readonly descriptor: Uint8Array;
   /** Estimated size of the data, or 0 if unknown. */
   readonly dataBytes: number;
-  /** The sender's bytes on disk per byte of data. Absent if it does not compress, and below cluster version 11. */
+  /** The sender's bytes on disk per byte of data. Absent if it does not compress. */
   readonly compressionRatio?: number;
 }
 

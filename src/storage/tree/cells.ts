@@ -23,7 +23,7 @@ const CRC_BYTES = 4;
 /** What a cell adds to a short name and value. */
 export const CELL_OVERHEAD_BYTES = 2;
 
-/** Part of the format: the longest name that cluster version 9 could store. */
+/** Part of the format: a longer name is truncated in its cell. */
 export const MAX_INLINE_NAME_BYTES = 32 * 1024 + 64;
 export const NAME_PREFIX_BYTES = 256;
 const TRUNCATED_NAME_BYTES = NAME_PREFIX_BYTES + CRC_BYTES + PAGE_ID_BYTES;

@@ -46,7 +46,7 @@ export interface BackupFile {
 interface RestoreOptions extends TransferOptions {
   /** Added to the result of `revisionAfterRollback`. */
   readonly bumpRevision: number;
-  /** Of the target. The client compares it, because a node of 1.0.0-rc.2 would not. */
+  /** Of the target. A backup of a higher version is refused. */
   readonly clusterVersion: number;
   /** Without these, the nodes get all of the backup's users and libraries. */
   readonly users?: UserRestore;

@@ -74,15 +74,8 @@ async function transactOrRollBack(
   { watched, commands }: Transaction,
 ): Promise<Reply[] | null> {
   const header = { name: ATOMIC, database: 0, args: [] };
-  try {
-    const replies = await transact(target, { watched, commands: [header, ...commands] });
-    return replies?.slice(1) ?? null;
-  } catch (error) {
-    if (!(error instanceof RkvError) || error.code !== 'UNKNOWN_COMMAND') throw error;
-    throw new RkvError('NOT_ALLOWED', 'a node is too old for an online restore', {
-      hint: 'upgrade every node, and run the command again',
-    });
-  }
+  const replies = await transact(target, { watched, commands: [header, ...commands] });
+  return replies?.slice(1) ?? null;
 }
 
 /** Any client may have overwritten the key. */

@@ -83,7 +83,6 @@ import {
   removeSpools,
   Spool,
 } from './spool.js';
-import { readClusterVersion } from './target.js';
 
 const MAX_BATCH_CHANGES = 1000;
 const MAX_BATCH_BYTES = 256 * 1024;
@@ -702,7 +701,6 @@ export class Follower {
   ): Promise<void> {
     const session = this.#session;
     const { onUnsupported } = this.#options;
-    const clusterVersion = await this.#clusterVersion();
     const report = () => signal.throwIfAborted();
     const libraries: Buffer[] = [];
     try {
@@ -718,7 +716,6 @@ export class Follower {
         await checkRecords(this.#readSnapshot(index, options, signal), {
           onUnsupported,
           report,
-          clusterVersion,
         });
       }
       await session.commit(
@@ -742,10 +739,6 @@ export class Follower {
       throw error;
     }
     removeSpools({ obsoleteSpool: session.checkpoint.obsoleteSpool });
-  }
-
-  async #clusterVersion(): Promise<number | undefined> {
-    return this.#session.retry(() => readClusterVersion(this.#client));
   }
 
   async *#readSnapshot(
@@ -819,12 +812,10 @@ export class Follower {
       this.#copied = { keys: before.keys + keys, bytes: before.bytes + fraction * snapshotBytes };
     };
     const client = importClient(this.#client, id, { ...WRITE_OPTIONS, signal });
-    const clusterVersion = await this.#clusterVersion();
     const totals = await importRecords(client, records, {
       database,
       onUnsupported,
       report,
-      clusterVersion,
     });
     report({ ...totals, fraction: 1 });
     skipped.save();

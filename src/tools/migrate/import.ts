@@ -4,9 +4,7 @@
  * time of one request per key. A large key is written part by part, while the reader continues.
  */
 
-import { JSON_DOCUMENTS, LARGE_MEMBERS } from '../../api/cluster-versions.js';
-import { needsClusterVersion, RkvError } from '../../api/errors.js';
-import { MAX_SMALL_MEMBER_BYTES } from '../../api/limits.js';
+import { RkvError } from '../../api/errors.js';
 import { type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
@@ -15,7 +13,6 @@ import { encodeExec } from '../../kv/commands/transaction.js';
 import { KeyWriter, throwFirstError } from './key-writer.js';
 import {
   describeKey,
-  fromJsonBytes,
   type KeyRecord,
   type SourceRecord,
   type Totals,
@@ -25,7 +22,6 @@ import { inTreeOrder } from './tree-order.js';
 import {
   fitsOneTransaction,
   MAX_BATCH_WEIGHT,
-  nameOf,
   planBytes,
   planWeight,
   planWrite,
@@ -43,8 +39,6 @@ export interface ImportOptions {
   readonly database?: number | undefined;
   /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
   readonly onUnsupported: (error: RkvError, record: KeyRecord) => void;
-  /** Of the target, whose limits depend on it. Default: the latest. */
-  readonly clusterVersion?: number | undefined;
   readonly report: (totals: Totals) => void;
 }
 
@@ -60,20 +54,8 @@ function skipOrThrow(
   options.onUnsupported(error, record);
 }
 
-const hasLargeMember = (record: KeyRecord): boolean =>
-  (record.type === 'hash' || record.type === 'set' || record.type === 'zset') &&
-  record.value.some((member) => fromJsonBytes(nameOf(member)).length > MAX_SMALL_MEMBER_BYTES);
-
-function checkClusterVersion(record: KeyRecord, current = Infinity): void {
-  const isDocument = record.type === 'ReJSON-RL';
-  const { clusterVersion, description } = isDocument ? JSON_DOCUMENTS : LARGE_MEMBERS;
-  if (current < clusterVersion && (isDocument || hasLargeMember(record)))
-    throw new RkvError('LIMIT', needsClusterVersion(description, clusterVersion, current));
-}
-
 function planOrSkip(item: SourceRecord, options: ImportOptions): WritePlan | null {
   try {
-    checkClusterVersion(item.record, options.clusterVersion);
     return planWrite(item.record);
   } catch (error) {
     skipOrThrow(item, error, options);

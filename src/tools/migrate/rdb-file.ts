@@ -8,7 +8,6 @@ import { bytesField, decodeBytesField, formatTimestamp } from '../../api/kv-json
 import {
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
-  MAX_SMALL_MEMBER_BYTES,
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
 } from '../../api/limits.js';
@@ -269,6 +268,9 @@ function* toRecords(header: object, value: RdbValue): Iterable<KeyRecord> {
   if (previous) yield { type, part, more: false, ...header, ...previous } as KeyRecord;
 }
 
+/** Far below the limits on members and values. */
+const SUSPECT_ELEMENT_BYTES = 32 * 1024;
+
 /**
  * Yields only documents and the elements that might exceed a limit, and null now and then to allow a
  * pause. Checking a file in this way takes 0.43 of the CPU time of building all its records.
@@ -279,7 +281,7 @@ function* toSuspectRecords(
 ): Iterable<KeyRecord | null> {
   let count = 0;
   for (const item of items) {
-    if (type === 'ReJSON-RL' || (type !== 'string' && payloadBytes(item) > MAX_SMALL_MEMBER_BYTES))
+    if (type === 'ReJSON-RL' || (type !== 'string' && payloadBytes(item) > SUSPECT_ELEMENT_BYTES))
       yield* toRecords(header(), { type, items: [item] } as RdbValue);
     if (count++ % CHUNK_ITEMS === 0) yield null;
   }

@@ -14,10 +14,6 @@ export const ifAllowed = <T>(call: Promise<T>): Promise<T | undefined> =>
     error.code === 'NOT_ALLOWED' ? undefined : Promise.reject(error),
   );
 
-export async function readClusterVersion(client: Client): Promise<number | undefined> {
-  return (await ifAllowed(client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS })))?.cluster.version;
-}
-
 /** Whether an online restore of the database, or by default of any, is unfinished. */
 export async function isPartlyRestored(client: Client, only?: number): Promise<boolean> {
   const lookups = (only === undefined ? USER_DATABASES : [only]).map((database) =>

@@ -7,7 +7,6 @@ import {
   MAX_FIELD_EXPIRY_MS,
   MAX_KEY_BYTES,
   MAX_MEMBER_BYTES,
-  MAX_SMALL_MEMBER_BYTES,
   MAX_VALUE_BYTES,
 } from '../../api/limits.js';
 import { bulk, replyError } from '../../api/reply.js';
@@ -195,20 +194,12 @@ export function nameOf(member: Member): JsonBytes {
   return 'member' in member ? member.member : member;
 }
 
-/** Overestimates the length of base64, which is harmless. */
-const isSmallMember = (json: JsonBytes): boolean =>
-  (typeof json === 'string' ? Buffer.byteLength(json) : payloadBytes(json)) <=
-  MAX_SMALL_MEMBER_BYTES;
-
 /** Whether one transaction can write the whole key. It would not roll back after a command failed. */
 export function fitsOneTransaction(record: KeyRecord, { key, batches }: WritePlan): boolean {
   if (record.part || record.more || batches.length > 1) return false;
   if (record.type === 'string') return true;
   if (key.length > MAX_DIRECT_KEY_BYTES) return false;
-  if (record.type === 'ReJSON-RL') return true;
-  if (record.type === 'stream') return isValidStream(record.value);
-  // A cluster refuses large members until its upgrade has finished.
-  return record.type === 'list' || record.value.every((member) => isSmallMember(nameOf(member)));
+  return record.type !== 'stream' || isValidStream(record.value);
 }
 
 function collectionBatches(record: CollectionRecord): Operation[][] {

@@ -133,7 +133,7 @@ describe('40 GiB of data', () => {
     [8, 'on a full disk', { availableBytes: 0 }, {}],
     [4, 'if the log lasts ten minutes', { logFillPerSecond: 1 / 600 }, {}],
     [2, 'with faster copies', { logFillPerSecond: 1 / 600 }, { jobBytesPerSecond: GIB }],
-    [8, 'beside a node of 1.0.0-rc.3', { logFillPerSecond: undefined }, {}],
+    [8, 'if a node has not reported', { logFillPerSecond: undefined }, {}],
   ])('take %i shards on three nodes %s', (count, _, stats, policy) => {
     expect(settle(oneShard, stats, policy).metadata.shards).toHaveLength(count);
   });
@@ -244,7 +244,7 @@ describe('a merge', () => {
     );
   });
 
-  it('copies no data during an outage or upgrade, or while splits are disabled', () => {
+  it('copies no data during an outage, or while splits are disabled', () => {
     const specs = [0, 1].map((node) => ({ ...SMALL, nodeIndexes: [node], preferredLeader: null }));
     const view = buildView(Array(3).fill(HEALTHY_NODE), specs, null, POLICY);
     const apart = { ...view.metadata, autoSplitBoundaries: [128] };
@@ -253,7 +253,6 @@ describe('a merge', () => {
     expect(merges({})).toHaveLength(1);
     const nodes = new Map(view.nodes).set(3, { state: 'unreachable', availableBytes: null });
     expect(merges({ nodes })).toEqual([]);
-    expect(merges({ metadata: { ...apart, clusterVersion: 9 } })).toEqual([]);
     expect(merges({ policy: { ...POLICY, splitBytes: 0 } })).toEqual([]);
     expect(merges({ policy: { ...POLICY, splitLoad: 0 } })).toEqual([]);
   });

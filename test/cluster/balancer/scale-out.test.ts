@@ -78,6 +78,7 @@ function measure(view: ClusterView, workload: Workload, noise: () => number) {
         followingRequests: total,
         cpuPercent: (100 * rate * cost(id) * noise()) / LEADER_CAPACITY,
         waitPercent: 0,
+        cpuCores: 1,
         commands: { total, multiBucket, crossShard: metadata.shards.length > 1 ? multiBucket : 0 },
       };
       return [id, { state: 'up', availableBytes: null, load }] as const;

@@ -79,6 +79,7 @@ const IDLE: NodeLoadReport = {
   followingRequests: 0,
   cpuPercent: 0,
   waitPercent: 0,
+  cpuCores: 1,
 };
 
 /** Builds a view of these nodes and shards, both numbered from 1. */

@@ -27,7 +27,6 @@ class Cluster {
   leader = 1;
   /** A bucket whose leader the gateways do not know. */
   unroutedBucket = -1;
-  clusterVersion = 11;
   isolatedNode = 0;
   popLatencyMs = 0;
   callCount = 0;
@@ -108,7 +107,6 @@ class Cluster {
                 },
           leader: () => nodeId(this.leader),
           onChange: (listener) => this.routingListeners.push(listener),
-          clusterVersion: () => this.clusterVersion,
           newSession: randomUUID,
         },
       }),
@@ -397,23 +395,19 @@ it("limits each user's blocked commands, and frees the quota when one ends", asy
   expect(cluster.start(1, args, 'evil')).toBeInstanceOf(Waiter);
 });
 
-it.each([10, 11])(
-  'checks many keys in time slices, at first and after a routing change: version %i',
-  async (version) => {
-    cluster.clusterVersion = version;
-    const expectSlicedChecks = async (trigger: () => void, total: number): Promise<void> => {
-      cluster.executed.length = 0;
-      trigger();
-      await vi.advanceTimersToNextTimerAsync();
-      expect(cluster.executed.length).toBeLessThan(4000);
-      await advance(100);
-      expect(cluster.executed).toHaveLength(total);
-    };
-    const keys = Array.from({ length: 4000 }, (_, i) => `k${i}`);
-    await expectSlicedChecks(() => cluster.start(1, [...keys, 0]), 8000);
-    await expectSlicedChecks(cluster.routingListeners[0]!, 4000);
-  },
-);
+it('checks many keys in time slices, at first and after a routing change', async () => {
+  const expectSlicedChecks = async (trigger: () => void, total: number): Promise<void> => {
+    cluster.executed.length = 0;
+    trigger();
+    await vi.advanceTimersToNextTimerAsync();
+    expect(cluster.executed.length).toBeLessThan(4000);
+    await advance(100);
+    expect(cluster.executed).toHaveLength(total);
+  };
+  const keys = Array.from({ length: 4000 }, (_, i) => `k${i}`);
+  await expectSlicedChecks(() => cluster.start(1, [...keys, 0]), 8000);
+  await expectSlicedChecks(cluster.routingListeners[0]!, 4000);
+});
 
 describe.each([
   ['brpop KEYS TIMEOUT', 'rpush KEY a'],

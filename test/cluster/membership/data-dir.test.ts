@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import {
   type DataDirOptions,
   openDataDir,
@@ -162,7 +162,7 @@ describe('a data directory', () => {
     const open = await openDataDir(request());
     await Promise.all([
       open.recordPeerBoot(nodeId(2), { count: 7, bootId: 'a', diskId: 'd' }, 9),
-      open.update({ bootstrapped: true }),
+      open.update({ bootstrapped: true, clusterVersion: SUPPORTED_VERSIONS.min }),
       open.recordPeerBoot(nodeId(3), { count: 1, bootId: 'c', diskId: 'd', frame: 0 }),
       open.recordPeerBoot(nodeId(2), { count: 8, bootId: 'b', diskId: 'd', frame: 5 }),
     ]);
@@ -208,7 +208,7 @@ describe('openDataDir rejects', () => {
 
   it('data of an unsupported cluster version', async () => {
     const open = await openDataDir(request());
-    expect(open.identity.clusterVersion).toBe(MIN_CLUSTER_VERSION);
+    expect(open.identity.clusterVersion).toBe(9);
     await open.update({ clusterVersion: SUPPORTED_VERSIONS.max });
     await open.release();
     await initialize();
@@ -224,10 +224,16 @@ describe('openDataDir rejects', () => {
   });
 
   it.each([
-    [{ format: 1 }, 'has data format 1'],
-    [{ format: 8 }, 'has data format 8, but this rkv only reads format 10'],
-    [{ format: 10, clusterVersion: 8 }, 'at version 8, but this rkv supports versions from 9'],
-  ])('an older directory (%j) and leaves it untouched', async (fields, message) => {
+    [{ format: 1 }, 'has data format 1', 'older rkv'],
+    [{ format: 8 }, 'has data format 8, but this rkv only reads format 10', 'older rkv'],
+    [{ format: 10, clusterVersion: 9, bootstrapped: true }, 'at version 9', 'rc.4'],
+    [{ format: 10, clusterVersion: 10, bootstrapped: true }, 'versions from 11', 'rc.4'],
+    [
+      { format: 10, clusterVersion: 9, bootstrapped: false, bootstrapVersion: 9 },
+      'at version 9',
+      'rc.4',
+    ],
+  ])('an older directory (%j) and leaves it untouched', async (fields, message, hint) => {
     const text = JSON.stringify({ ...fields, crc: crc32(Buffer.from(JSON.stringify(fields))) });
     await mkdir(dir, { mode: 0o755 });
     await writeFile(file('node.json'), text);
@@ -235,7 +241,7 @@ describe('openDataDir rejects', () => {
     await expect(openDataDir(request())).rejects.toMatchObject({
       code: 'WRONG_IDENTITY',
       message: expect.stringContaining(message),
-      details: { hint: expect.stringContaining('older rkv') },
+      details: { hint: expect.stringContaining(hint) },
     });
     expect(await stat(dir)).toMatchObject({ mode, mtimeMs });
     expect(await readdir(dir)).toEqual(['node.json']);
@@ -295,7 +301,7 @@ describe('openDataDir rejects', () => {
 describe('the memory engine', () => {
   it('gets a new disk ID on each start and writes nothing', async () => {
     const first = await openDataDir(request({ ephemeral: true }));
-    await first.update({ bootstrapped: true });
+    await first.update({ bootstrapped: true, clusterVersion: SUPPORTED_VERSIONS.min });
     await first.recordPeerBoot(nodeId(2), { count: 1, bootId: 'a', diskId: 'd' });
     expect(await readdir(dir)).toEqual(['LOCK']);
     await first.release();

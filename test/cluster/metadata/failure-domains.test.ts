@@ -23,7 +23,7 @@ it('shares a host rather than give one zone a majority', () => {
   expect(drainTarget('c2 a1 a2 b1 c1 a3 b1', { replicas: 5 })).toBe(7);
 });
 
-it('picks the same node as 1.0.0-rc.2 at cluster version 9', () => {
+it('ignores hosts while the metadata is at version 9, as every release does', () => {
   expect(drainTarget('a1 a2 a3 a2 a3 a1', { clusterVersion: 9 })).toBe(4);
   expect(drainTarget('c2 a1 a2 b1 c1 a3 b1', { replicas: 5, clusterVersion: 9 })).toBe(6);
 });

@@ -42,7 +42,7 @@ function startReceiver() {
   } as unknown as StepRunner;
   const messenger = new Messenger(nodeId(1), { call: vi.fn() });
   const memory = new MemoryBudget(64 * MIB);
-  serveForwards(messenger, raftStore, systemClock, scheduler, vi.fn(), () => 12, memory);
+  serveForwards(messenger, raftStore, systemClock, scheduler, vi.fn(), memory);
   return { messenger, memory, executed };
 }
 

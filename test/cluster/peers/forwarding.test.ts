@@ -81,7 +81,7 @@ describe('a forwarded request', () => {
 });
 
 /** Serves a call on a replica that replies with `reply`. Returns the arguments of `respond`. */
-function serve(body: Uint8Array, reply: Reply, elapsedMs = 0, clusterVersion = 11) {
+function serve(body: Uint8Array, reply: Reply, elapsedMs = 0) {
   const clock = { monotonic: vi.fn(() => elapsedMs).mockReturnValueOnce(0) } as unknown as Clock;
   const run = ({ done }: { done(result: RouteResult): void }) => done({ kind: 'reply', reply });
   const raftStore = {
@@ -89,26 +89,17 @@ function serve(body: Uint8Array, reply: Reply, elapsedMs = 0, clusterVersion = 1
     leaders: new Map(),
   } as unknown as RaftStore;
   const messenger = new Messenger(nodeId(1), { call: vi.fn() });
-  serveForwards(
-    messenger,
-    raftStore,
-    clock,
-    {} as StepRunner,
-    vi.fn(),
-    () => clusterVersion,
-    new MemoryBudget(),
-  );
+  serveForwards(messenger, raftStore, clock, {} as StepRunner, vi.fn(), new MemoryBudget());
   const results: (Uint8Array | undefined)[] = [];
   messenger.serve(methodId('forward'), body, (...bodies) => void results.push(...bodies));
   return results;
 }
 
 it.each([
-  [11, 5, true],
-  [11, 1, false],
-  [10, 5, false],
-])('at cluster version %i, a response after %i ms has phases: %s', (version, ms, hasPhases) => {
-  const [body] = serve(encodeForward(READ, 1000), 7, ms, version);
+  [5, true],
+  [1, false],
+])('a response after %i ms has phases: %s', (ms, hasPhases) => {
+  const [body] = serve(encodeForward(READ, 1000), 7, ms);
   expect(decodeForwardResponse(body!).times?.includes(ms) ?? false).toBe(hasPhases);
 });
 

@@ -26,19 +26,6 @@ it('retries a page of SCAN that keeps finding locks, which the coordinator canno
   expect(responses.map(errorCode)).toEqual([null]);
 });
 
-it('refuses RKV.ATOMIC while a node runs 1.0.0-rc.2, but not while the version is only held', () => {
-  const { state, run, responses } = setup();
-  const batch = ['0', '0', 'rkv.atomic', '0', '0', 'del', '1', SECOND];
-  state.clusterVersion = 9;
-  state.nodeByRelease.set('1.0.0-rc.2', 2);
-  run('rkv.exec', batch);
-  expect(responses.map(errorCode)).toEqual(['UNKNOWN_COMMAND']);
-  expect(state.forwarded).toHaveLength(0);
-  state.nodeByRelease.clear();
-  run('rkv.exec', batch);
-  expect(state.forwarded).toHaveLength(1);
-});
-
 describe('one key', () => {
   it('runs locally if this node leads the shard and is forwarded otherwise', () => {
     const { state, run, responses } = setup();

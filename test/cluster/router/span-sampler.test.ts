@@ -6,7 +6,7 @@ import { shardId } from '../../../src/shard/ids.js';
 
 const COMMAND = commandRequest({ name: 'get', database: 0, args: [Buffer.from('k')] });
 const PIPELINE = groupRequest(Array(16).fill(COMMAND));
-const IDLE = { requests: 0, followingRequests: 0, cpuPercent: 0, waitPercent: 0 };
+const IDLE = { requests: 0, followingRequests: 0, cpuPercent: 0, waitPercent: 0, cpuCores: 1 };
 
 /** Classifies a load in which every tenth request is `request`, and the others have one key. */
 function classify(request: Request, buckets: readonly number[]) {
@@ -24,9 +24,4 @@ it('weighs a request by its commands', () => {
   expect(classify(PIPELINE, [1])).toEqual({ gains: true, spans: false });
   expect(classify(PIPELINE, [1, 2])).toEqual({ gains: false, spans: false });
   expect(classify(PIPELINE, [1, 200])).toEqual({ gains: false, spans: true });
-});
-
-it('judges a node of 1.0.0-rc.2 by whether its clients follow leaders', () => {
-  expect(gainsFromSharding([{ ...IDLE, followingRequests: 900 }])).toBe(true);
-  expect(gainsFromSharding([{ ...IDLE, requests: 900 }])).toBe(false);
 });

@@ -66,8 +66,6 @@ export function setup() {
     splitAt: 128,
     /** Shard 2 has been merged into shard 1. */
     merged: false,
-    clusterVersion: Infinity,
-    nodeByRelease: new Map<string, number>(),
   };
   const bucketGroup = (bucket: number): number => {
     if (bucket >= 128) return state.merged ? 1 : 2;
@@ -89,8 +87,7 @@ export function setup() {
     pageBytes: 1024,
     wallOffsetMs: () => 0,
     keyspaceEvents: () => 0,
-    clusterVersion: () => state.clusterVersion,
-    findNodeOnRelease: (release) => state.nodeByRelease.get(release),
+    clusterVersion: () => Infinity,
     route,
     firstBuckets: () => {
       if (state.merged) return [0];

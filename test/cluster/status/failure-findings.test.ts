@@ -21,7 +21,7 @@ const NOW = 100 * DAY_MS;
 const CLUSTER_NOW = NOW - DAY_MS;
 const HEALTHY = { ...newMetadata(3, 1), clusterVersion: SUPPORTED_VERSIONS.max };
 
-/** `group` and `conditions` apply to node 1, which leads. The others report no conditions, like 1.0.0-rc.3. */
+/** `group` and `conditions` apply to node 1, which leads. */
 interface Fault {
   readonly metadata?: Partial<ClusterMetadata>;
   readonly group?: Partial<GroupReport>;
@@ -43,7 +43,7 @@ function findings(fault: Fault): string {
         hottest: [],
         ...(id === 1 && { isLeader: true, ...fault.group }),
       })),
-      ...(id === 1 && { conditions: fault.conditions }),
+      conditions: { importAppliedUntil: 0, restorePollAgeMs: 0, ...(id === 1 && fault.conditions) },
     }) as unknown as NodeReport;
   const reports = new Map(metadata.nodes.map(({ id }) => [nodeId(id), report(id)]));
   const status = clusterStatus('c', metadata, reports);
@@ -67,7 +67,7 @@ const restoring = (backupId: string) => ({
 });
 const oneOldNode = HEALTHY.nodes.map((node) => ({
   ...node,
-  versions: { min: 10, max: node.id === 2 ? 10 : SUPPORTED_VERSIONS.max },
+  versions: { min: 11, max: node.id === 2 ? 11 : SUPPORTED_VERSIONS.max },
 }));
 
 it.each<[string, Fault]>([
@@ -84,7 +84,7 @@ it.each<[string, Fault]>([
   ['setting-ignored 1', { conditions: { ignoredSettings: ['future'] } }],
   ['certificate-expiring 1', tls(13)],
   ['tls-reload-failed 1', tls(15, true)],
-  ['upgrade-unfinished 2', { metadata: { clusterVersion: 10, nodes: oneOldNode } }],
+  ['upgrade-unfinished 2', { metadata: { clusterVersion: 11, nodes: oneOldNode } }],
   ['backup-old', { metadata: { lastBackupAt: NOW - 2 * DAY_MS } }],
   ['restore-unfinished', { metadata: restoring('ab') }],
   ['importing', { metadata: restoring('import'), conditions: { restorePollAgeMs: DAY_MS } }],

@@ -5,6 +5,7 @@ import { capacityFindings } from '../../../src/cluster/status/findings.js';
 import {
   clusterStatus,
   type GroupReport,
+  type NodeConditions,
   type NodeLoadReport,
 } from '../../../src/cluster/status/reports.js';
 import { defaultOptions, type Options } from '../../../src/config/options.js';
@@ -28,12 +29,14 @@ function report({ status: _status, hotKeyRate, ...load }: NodeSpec) {
   const hottest = [{ key: 'secret', database: 0, requestsPerSecond: hotKeyRate }];
   const group = { group: 1, commandsPerSecond: 3000, hottest } as unknown as GroupReport;
   return {
+    conditions: {} as NodeConditions,
     groups: hotKeyRate === undefined ? [] : [group],
     load: {
       requests: 1000,
       followingRequests: 0,
       cpuPercent: 30,
       waitPercent: 0,
+      cpuCores: 1,
       ...spanning(0),
       ...load,
     },

@@ -1,4 +1,3 @@
-import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { LINEARIZABLE, type RequestId } from '../../../src/api/request.js';
 import { RebalanceGrace } from '../../../src/cluster/router/rebalance-grace.js';
 import {
@@ -46,7 +45,6 @@ export interface TransactionOptions extends Partial<TransactionRequest> {
 export const environment = (clock: ReturnType<typeof manualClock>) => ({
   clock,
   clusterNow: () => (5000 + clock.monotonic()) as EpochMs,
-  clusterVersion: () => SUPPORTED_VERSIONS.max,
   grace: new RebalanceGrace(clock, { requestTimeoutMs: TIMEOUT_MS }, () => undefined),
   maxBusyMs: () => MAX_BUSY_MS,
   metrics: new CommitMetrics(),

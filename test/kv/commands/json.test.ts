@@ -224,18 +224,6 @@ it('preserves a document through updates, COPY, RENAME, DUMP and RESTORE', () =>
   expect(keyspace.run('json.get', 'c')).toBe(document);
 });
 
-it('creates no document before cluster version 10', () => {
-  const keyspace = keyspaceWith('1');
-  const payload = keyspace.run('dump', 'k') as string;
-  keyspace.clusterVersion = 9;
-  const refused = error('needs cluster version 10');
-  expect(keyspace.run('restore', 'text', 0, payload, 'REPLACE')).toEqual(refused);
-  for (const name of ['json.set', 'json.mset', 'json.merge'])
-    expect(keyspace.run('eval', `redis.call('${name}', 'a', '$', '1')`, 0)).toEqual(refused);
-  expect(keyspace.run('mget', 'text')).toEqual(['{}']);
-  expect(keyspace.keys()).toEqual(['k', 'text']);
-});
-
 it('continues past a document that a coordinator has not fetched yet', () => {
   const keyspace = keyspaceWith(`["${'x'.repeat(10_000)}"]`);
   keyspace.page = () => ({ kind: 'value', version: 0, value: Buffer.alloc(0) });
@@ -277,8 +265,7 @@ describe('limits', () => {
   it('allows the size of a list element', () => {
     const txn = new BufferedTxn(new MemoryKeyspace(), 0, longBudget());
     const key = txn.key(Buffer.from('k'));
-    const write = (bytes: number) =>
-      writeDocument(txn, key, Buffer.from(`"${'x'.repeat(bytes - 2)}"`));
+    const write = (bytes: number) => writeDocument(key, Buffer.from(`"${'x'.repeat(bytes - 2)}"`));
     write(MAX_VALUE_BYTES);
     expect(() => write(MAX_VALUE_BYTES + 1)).toThrow('document exceeds the limit');
     expect(key.elementBytes).toBe(MAX_VALUE_BYTES);

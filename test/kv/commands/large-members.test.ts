@@ -115,12 +115,3 @@ it('stores nothing that an import could not send as arguments', () => {
   for (const line of lines) expect(keyspace.run(...line)).toMatch(/exceed/);
   expect(keyspace.keys()).toEqual([]);
 });
-
-it('refuses them below cluster version 10', () => {
-  const keyspace = open();
-  keyspace.clusterVersion = 9;
-  for (const line of additions(LARGE))
-    expect(keyspace.run(...line)).toMatch('needs cluster version 10, but the cluster is at 9');
-  expect(keyspace.keys()).toEqual([]);
-  for (const line of additions(LARGE.slice(0, 32_768))) expect(keyspace.run(...line)).toBe(1);
-});

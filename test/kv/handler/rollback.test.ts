@@ -1,8 +1,9 @@
 /** A nested command that fails after editing a tree must leave no trace of its edits. */
 
-import { expect, it } from 'vitest';
-import { MAX_SMALL_MEMBER_BYTES } from '../../../src/api/limits.js';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { MEMBER_TOO_LARGE } from '../../../src/kv/handler/errors.js';
+import { Tree } from '../../../src/storage/tree/tree.js';
 import {
   command,
   longBudget,
@@ -14,8 +15,8 @@ import {
 type Line = [string, ...Token[]];
 
 const numbers = (from: number): number[] => Array.from({ length: 200 }, (_, i) => from + i);
-/** Cluster version 9 refuses this member only when it is inserted, after the command's earlier edits. */
-const TOO_LONG = 'x'.repeat(2 * MAX_SMALL_MEMBER_BYTES);
+/** This member is refused only when it is inserted, after the command's earlier edits. */
+const TOO_LONG = 'x'.repeat(64 * 1024);
 const CALL_ALL = `
   local replies, at = {}, 1
   while at <= #ARGV do
@@ -25,6 +26,16 @@ const CALL_ALL = `
     at = at + count + 1
   end
   return replies`;
+
+// A member above the real limit would be refused as an argument, before any edit.
+beforeEach(() => {
+  const { edit } = Tree.prototype;
+  const spy = vi.spyOn(Tree.prototype, 'edit').mockImplementation(function (this: Tree, change) {
+    if (change.element?.name.includes(TOO_LONG)) throw MEMBER_TOO_LARGE;
+    return edit.call(this, change);
+  });
+  return () => spy.mockRestore();
+});
 
 const inMulti = (lines: Line[]) =>
   encodeExec({ watched: [], commands: lines.map((line) => command(...line)) }, 0);
@@ -55,9 +66,8 @@ it.each(
   ];
   const [actual, expected] = [new MemoryKeyspace(), new MemoryKeyspace()];
   for (const keyspace of [actual, expected]) keyspace.run(add, '{k}a', ...numbers(0));
-  actual.clusterVersion = 9;
   const replies = plain(actual.execute(combine(lines))) as unknown[];
-  expect(replies.map((reply) => String(reply).includes('needs cluster version'))).toEqual(
+  expect(replies.map((reply) => String(reply).includes('exceeds'))).toEqual(
     lines.map((line) => line.includes(TOO_LONG)),
   );
   for (const line of lines) if (!line.includes(TOO_LONG)) expected.run(...line);
@@ -91,7 +101,6 @@ it('does not repeat the earlier edits of a script for each failed command', () =
   const [few, many] = [100, 400].map((count) => {
     const keyspace = new MemoryKeyspace();
     keyspace.budget = longBudget();
-    keyspace.clusterVersion = 9;
     expect(keyspace.run('eval', script, 0, count, TOO_LONG)).toBe(count);
     return keyspace.steps;
   });

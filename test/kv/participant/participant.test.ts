@@ -466,10 +466,10 @@ describe('a lock on a missing key counts from', () => {
   /** Locks the keys 100 ms later, and returns for how long they had been unused. */
   function unusedMs(...keys: string[]): number | undefined {
     driver.time += 100;
-    const { time, clusterVersion } = driver;
+    const { time } = driver;
     const evaluation = driver.evaluator.evaluate(
       { work: lockOperation(`probe${time}`, keys), requestId: null },
-      { now: at(time), wallOffsetMs: 0, clusterVersion },
+      { now: at(time), wallOffsetMs: 0 },
     );
     const { unusedSince } = (evaluation as { result: OperationResults['lock'] }).result.grant!;
     driver.evaluator.expireGrants(at(Infinity));
@@ -484,7 +484,6 @@ describe('a lock on a missing key counts from', () => {
   }
 
   beforeEach(async () => {
-    driver.clusterVersion = 11;
     await driver.write('set', '{b}expired', 1, 'px', 500);
     expect(unusedMs('c')).toBe(0);
     driver.time += 1000;
@@ -514,10 +513,8 @@ describe('a lock on a missing key counts from', () => {
     expect(unusedMs('c')).toBe(1100);
   });
 
-  it('now, if another key is stored or the cluster version is too old', () => {
+  it('now, if another key is stored', () => {
     expect([unusedMs('c', 'b'), unusedMs('{b}expired')]).toEqual([undefined, undefined]);
-    driver.clusterVersion = 10;
-    expect(unusedMs('c')).toBeUndefined();
   });
 });
 

@@ -1,7 +1,6 @@
 /** One shard's side of transactions that write elsewhere, and only read the key `b` here. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { SHARED_INTENT_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import type { OperationOf } from '../../../src/kv/operation.js';
 import { encodeWrites, INTENT, type Intent } from '../../../src/kv/participant/intent.js';
@@ -20,7 +19,6 @@ const READ_AND_WRITE_OTHER = encodeExec(
 let driver: Driver;
 beforeEach(async () => {
   driver = await Driver.open({ descriptor: { range: { first: 0, last: 127 } } });
-  driver.clusterVersion = SHARED_INTENT_CLUSTER_VERSION;
   await driver.write('set', 'b', 'old');
 });
 
@@ -129,12 +127,8 @@ it('locks the later keys of a grant exclusively', () => {
   expect(share('second')).toBe('blocked');
 });
 
-it('locks exclusively, and keeps the old format, until the cluster version rises', async () => {
-  driver.clusterVersion--;
-  const token = share('first');
-  expect(share('second')).toBe('blocked');
-  driver.clusterVersion++;
-  await driver.send(prepare('first', token));
+it('keeps the format of an intent without shared keys', async () => {
+  await driver.send(prepare('first', driver.lock('first', ['b'])));
   const intent = driver.machine.locks.all()[0] as Intent;
   const fromPreviousRelease = Buffer.from('0566697273740001330233f290943d0102006200010000', 'hex');
   expect(encode(INTENT, intent)).toEqual(fromPreviousRelease);

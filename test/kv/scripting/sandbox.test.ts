@@ -132,11 +132,6 @@ describe('redis.log', () => {
     expect(logged(script)).toEqual(['info a 1.5', 'warn a 1.5']);
   });
 
-  it('sends nothing while the cluster may have older nodes', () => {
-    keyspace.clusterVersion = 9;
-    expect(logged("redis.log(3, 'a')")).toEqual([]);
-  });
-
   it('limits the number and size of the lines', () => {
     expect(logged("for i = 1, 1000 do redis.log(3, '') end")).toHaveLength(256);
     expect(logged("redis.log(3, ('x'):rep(2e4))")).toEqual([`warn ${'x'.repeat(16 * 1024)}`]);

@@ -12,8 +12,11 @@ import { type Running, waitUntilReady } from '../../integration/serve.js';
 import { PROJECT, reserveBasePort, type Sandbox, waitFor } from '../../integration/support.js';
 import type { useCertificates } from '../../support/certificates.js';
 
-/** `held` is this build with `--hold-cluster-version`. */
-export type Build = 'old' | 'held' | 'new';
+/** `held` is this build with `--hold-cluster-version`, and `retired` is a release before `old`. */
+export type Build = 'retired' | 'old' | 'held' | 'new';
+
+/** 1.0.0-rc.4. */
+export const PREVIOUS_RELEASE = { commit: '1dd576cf', clusterVersion: 11 };
 
 /** The password of every user. */
 export const PASSWORD = 'upgrade-password';
@@ -26,6 +29,7 @@ interface Setup {
   readonly certificates: ReturnType<typeof useCertificates>;
   /** The built tree of the previous release. */
   readonly oldRoot: string;
+  readonly retiredRoot?: string;
   /** Extra flags of `rkv serve`. */
   readonly flags?: (id: number) => readonly string[];
 }
@@ -77,10 +81,6 @@ export class MixedCluster {
 
   get ids(): number[] {
     return [...this.builds.keys()].sort();
-  }
-
-  get upgradedIds(): number[] {
-    return this.ids.filter((id) => this.builds.get(id) !== 'old');
   }
 
   address(id: number, listener: keyof NodePorts): string {
@@ -181,10 +181,12 @@ export class MixedCluster {
     }
   }
 
-  /** The distinct cluster versions that the nodes report. */
-  async versions(): Promise<number[]> {
-    const all = await Promise.all(this.ids.map((node) => this.client.admin.status({ node })));
-    return [...new Set(all.map(({ cluster }) => cluster.version))];
+  /** Waits until every node reports this cluster version. */
+  async waitForVersion(version: number): Promise<void> {
+    await waitFor(`cluster version ${version}`, async () => {
+      const all = await Promise.all(this.ids.map((node) => this.client.admin.status({ node })));
+      return all.every(({ cluster }) => cluster.version === version);
+    });
   }
 
   /** Assigns the shards' leaders to these nodes, round-robin. */
@@ -215,6 +217,8 @@ export class MixedCluster {
   }
 
   #program(build: Build): string {
-    return join(build === 'old' ? this.setup.oldRoot : PROJECT, 'bin/run.js');
+    const { retiredRoot, oldRoot } = this.setup;
+    const roots = { retired: retiredRoot!, old: oldRoot, held: PROJECT, new: PROJECT };
+    return join(roots[build], 'bin/run.js');
   }
 }

@@ -49,7 +49,7 @@ async function editCollections(client: Client, prefix: string, round: number): P
   await client.call('LTRIM', [list, -size, -1]);
   await client.call('ZADD', [zset, ...members.flatMap((member) => [round, member])]);
   await client.call('ZREMRANGEBYRANK', [zset, 0, -size - 1]);
-  // These two only read their source, so they take shared locks once the cluster version allows it.
+  // These two only read their source, so they take shared locks.
   expect(await client.call('ZUNIONSTORE', [copy, 1, zset])).toBe(size);
   await client.call('COPY', [list, copy, 'REPLACE']);
   expect(String(await client.call('LRANGE', [copy, -members.length, -1]))).toBe(members.join());

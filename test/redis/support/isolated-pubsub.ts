@@ -1,4 +1,3 @@
-import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { PubSub } from '../../../src/cluster/pubsub/pubsub.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -11,7 +10,6 @@ export function isolatedPubSub(messenger: Messenger, scheduler: StepRunner): Pub
     clock: systemClock,
     messenger,
     options: { electionMs: 1000 },
-    meta: { clusterVersion: SUPPORTED_VERSIONS.max },
     connectedPeers: () => [],
     livePeers: () => [],
   };

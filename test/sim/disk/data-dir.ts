@@ -1,8 +1,13 @@
 /** The identity files of a simulated data directory, which persist across restarts. */
 
-import { MIN_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
+import { STORED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import type { DataDir, DataDirOptions } from '../../../src/cluster/membership/data-dir.js';
-import type { Identity, PeerBoot } from '../../../src/cluster/membership/identity-file.js';
+import {
+  decodeIdentity,
+  encodeIdentity,
+  type Identity,
+  type PeerBoot,
+} from '../../../src/cluster/membership/identity-file.js';
 import { sleep } from '../../../src/common/clock.js';
 import type { NodeId } from '../../../src/shard/ids.js';
 import type { Process } from '../world/process.js';
@@ -34,6 +39,12 @@ export class SimDataDir {
     }
   }
 
+  /** Makes a stopped node's directory like one that began on 1.0.0-rc.2, and has been upgraded. */
+  forgetBootstrapVersion(): void {
+    const { bootstrapVersion: _, ...identity } = this.#identity!;
+    this.#identity = identity;
+  }
+
   /** The durable identity. */
   get identity(): Identity | null {
     return this.#identity;
@@ -57,10 +68,12 @@ export class SimDataDir {
   }
 
   async open(request: DataDirOptions, process: Process): Promise<DataDir> {
-    const before = this.#identity;
+    // Decoding refuses the versions that a real node refuses.
+    const before =
+      this.#identity && decodeIdentity(Buffer.from(encodeIdentity(this.#identity)), 'node.json');
     const diskId = `disk-${request.nodeId}${this.#idSuffix}`;
     const initial = {
-      clusterVersion: MIN_CLUSTER_VERSION,
+      clusterVersion: STORED_VERSIONS.initial,
       clusterId: request.clusterId ?? request.freshClusterId ?? 'sim',
       nodeId: request.nodeId,
       bootstrapped: false,

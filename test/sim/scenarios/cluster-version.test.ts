@@ -1,7 +1,9 @@
 /** The cluster version that nodes use after a bootstrap or a join. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { bulk, replyByProtocol } from '../../../src/api/reply.js';
+import type { SimNode } from '../node/sim-node.js';
 import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
@@ -43,23 +45,8 @@ it('the only node that holds the version still holds it after losing its disk', 
     expect(dataDir.identity?.clusterVersion).toBe(SUPPORTED_VERSIONS.min);
 });
 
-it('accepts JSON commands only once the version has risen', async () => {
-  const scenario = await Scenario.open({
-    before: (created) => Object.assign(created.node(1).deps.options, { holdClusterVersion: true }),
-  });
-  const refused = [
-    command('json.type', 'k'),
-    command('rkv.once', 'id', 'json.type', 'k'),
-    command('rkv.exec', '0', '0', 'json.type', '1', 'k'),
-    command('eval', "redis.call('json.set', KEYS[1], '$', '1')", '1', 'k'),
-  ];
-  for (const request of refused)
-    await expect(scenario.execute(request)).rejects.toThrow('needs cluster version 10');
-
-  scenario.kill(1);
-  Object.assign(scenario.node(1).deps.options, { holdClusterVersion: false });
-  await scenario.start(1);
-  await scenario.advance(SETTLE_MS);
+it('a held cluster accepts JSON commands, and records their replies', async () => {
+  const scenario = await Scenario.open({ options: { holdClusterVersion: true } });
   await scenario.execute(command('json.set', 'k', '$', '1'));
   // The retries get the recorded reply, from the leader or forwarded.
   const requestId = scenario.nextRequestId();
@@ -70,49 +57,56 @@ it('accepts JSON commands only once the version has risen', async () => {
   }
 });
 
-describe('a bootstrap whose shards depend on the version', () => {
-  const ALL = [1, 2, 3, 4];
-  // The simulator's checks expect the two shards that `auto` means at version 9.
-  const create = () => Scenario.create({ nodes: ALL.length, replicas: 3, options: { shards: 2 } });
-  const identities = ({ cluster }: Scenario) =>
-    cluster.nodes.map(({ dataDir }) => dataDir.identity);
-
-  function restart(scenario: Scenario, held: readonly number[]): void {
-    for (const node of scenario.cluster.nodes) {
-      if (node.up) scenario.kill(node.id);
-      Object.assign(node.deps.options, {
-        shards: 'auto',
-        holdClusterVersion: held.includes(node.id),
-      });
-      node.start();
-    }
+function restartAll(scenario: Scenario, holdClusterVersion: boolean): void {
+  for (const node of scenario.cluster.nodes) {
+    if (node.up) scenario.kill(node.id);
+    Object.assign(node.deps.options, { shards: 'auto', holdClusterVersion });
+    node.start();
   }
+}
 
-  it('waits while only some nodes are at version 9', async () => {
-    const scenario = create();
-    restart(scenario, [1]);
-    await scenario.advance(SETTLE_MS);
-    expect(identities(scenario)).toMatchObject(ALL.map(() => ({ bootstrapped: false })));
-  });
+describe.each([3, 4])('a crash while %i nodes bootstrap', (nodes) => {
+  const STEPS: Record<string, (node: SimNode) => boolean> = {
+    'created its directory': ({ dataDir }) => dataDir.identity !== null,
+    'recorded the version': ({ dataDir }) => dataDir.identity?.bootstrapVersion !== undefined,
+    finished: ({ dataDir }) => dataDir.identity?.bootstrapped === true,
+  };
 
-  it.each(['bootstrapVersion', 'bootstrapped'] as const)(
-    'stays at version 9 if the nodes are upgraded once one has recorded %s',
-    async (field) => {
-      const scenario = create();
-      restart(scenario, ALL);
-      await scenario.until('a node has got that far', () =>
-        identities(scenario).some((identity) => identity?.[field]),
-      );
-      expect(identities(scenario).every((identity) => identity?.bootstrapped)).toBe(false);
-      restart(scenario, []);
+  it.each(Object.keys(STEPS).flatMap((step) => [true, false].map((isHeld) => ({ step, isHeld }))))(
+    'is survived once a node has $step (still held: $isHeld)',
+    async ({ step, isHeld }) => {
+      const scenario = Scenario.create({ nodes, replicas: 3, options: { shards: 1 } });
+      const all = scenario.cluster.nodes;
+      restartAll(scenario, true);
+      await scenario.until(`a node has ${step}`, () => all.some(STEPS[step]!));
+      expect(all.every(STEPS.finished!)).toBe(false);
+      restartAll(scenario, isHeld);
       await scenario.advance(SETTLE_MS);
-      expect(identities(scenario).map((identity) => identity?.bootstrapVersion)).not.toContain(
-        SUPPORTED_VERSIONS.max,
-      );
-      restart(scenario, ALL);
-      await scenario.advance(SETTLE_MS);
-      for (const { running } of scenario.cluster.nodes)
-        expect(running!.grpc!.admin.topology().shards).toHaveLength(2);
+      await scenario.set('k', 'v');
+      for (const node of all) {
+        expect(await scenario.get('k', node)).toBe('v');
+        expect(node.dataDir.identity).toMatchObject({
+          clusterVersion: isHeld ? SUPPORTED_VERSIONS.min : SUPPORTED_VERSIONS.max,
+          bootstrapVersion: all[0]!.dataDir.identity?.bootstrapVersion,
+        });
+      }
     },
   );
+});
+
+it('does not finish a bootstrap whose shards 1.0.0-rc.2 began to create', async () => {
+  const scenario = Scenario.create({ nodes: 4, replicas: 3, options: { shards: 1 } });
+  const node = scenario.node(1);
+  restartAll(scenario, false);
+  await scenario.until('node 1 has a directory', () => node.dataDir.identity !== null);
+  const restoreIdentity = node.dataDir.snapshot();
+  await scenario.until('node 1 has its groups', () => node.dataDir.identity!.bootstrapped);
+  scenario.kill(1);
+  // That release recorded no version before it created the groups.
+  restoreIdentity();
+  // The other nodes are down, so only the directory can cause the refusal.
+  for (const id of [2, 3, 4]) scenario.kill(id);
+  node.expectedFatalErrors.add('WRONG_IDENTITY');
+  node.start();
+  await scenario.until('node 1 has exited', () => !node.up);
 });

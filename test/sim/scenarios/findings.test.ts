@@ -146,7 +146,7 @@ it('a balancer that is paused and off', async () => {
   await expectResolved();
 });
 
-it('a held version, and then the leases that the upgrade left off', async () => {
+it('a held version, and then the leases that an old cluster has off', async () => {
   await open({ holdClusterVersion: true });
   for (const { id, deps } of scenario.cluster.nodes) {
     await expectFinding('version-held', [1, 2, 3].slice(id - 1), 'without `--hold-cluster', 'ok');
@@ -155,6 +155,7 @@ it('a held version, and then the leases that the upgrade left off', async () => 
     Object.assign(deps.options, { holdClusterVersion: false });
     await scenario.start(id);
   }
+  await scenario.forgetBootstrapVersion();
   for (const leaderLeases of ['on', 'off']) {
     await expectFinding('leases-off', [], `\`rkv config set leaderLeases ${leaderLeases}\``, 'ok');
     await configure({ leaderLeases });

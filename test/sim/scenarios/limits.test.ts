@@ -14,7 +14,6 @@ import {
   MAX_META_ENTRY_BYTES,
   MAX_PATCHED_STRING_BYTES,
   MAX_REPLY_BYTES,
-  MAX_SMALL_MEMBER_BYTES,
   MAX_VALUE_BYTES,
 } from '../../../src/api/limits.js';
 import { MAX_REPLY_DEPTH } from '../../../src/api/reply.js';
@@ -461,7 +460,7 @@ it.for([
 });
 
 it('accepts the GC marker of many subtrees with long names in a snapshot', () => {
-  const lowerBound = 'x'.repeat(MAX_SMALL_MEMBER_BYTES);
+  const lowerBound = 'x'.repeat(32 * 1024);
   const subtrees = Array.from({ length: 600 }, (_, id) => ({
     id,
     version: 1,

@@ -259,7 +259,6 @@ describe('a cordon', () => {
   it.each([
     ['for an unknown node', {}, 9, 'no node 9'],
     ['for the only voter of a shard', { replicas: 1 }, 1, 'shard 1 would lose its quorum'],
-    ['before cluster version 11', { options: { holdClusterVersion: true } }, 1, 'version 11'],
   ])('is refused %s', async (_, config, id, message) => {
     const { cordon, cordoned } = await open(config);
     await expect(cordon(id)).rejects.toThrow(message);

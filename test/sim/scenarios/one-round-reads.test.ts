@@ -90,12 +90,6 @@ it('validates a script that reads the time', async () => {
   expect(await countReads(scenario, script)).toEqual(['old,old', 4]);
 });
 
-it('validates every read while the cluster version is held', async () => {
-  const scenario = await open({ holdClusterVersion: true });
-  await countReads(scenario);
-  expect(await countReads(scenario)).toEqual(['old,old', 4]);
-});
-
 it.for<[string, Command, string]>([
   ['SET', command('set', LATE, 'new'), 'new,new'],
   ['DEL', command('del', LATE), 'new,'],

@@ -225,12 +225,3 @@ it('a restarted node learns which peers have subscribers', async () => {
   freezeNode3(scenario);
   expect(await connect(scenario, 2).call('PUBLISH news 1', FAST_MS)).toBe(1);
 });
-
-it('every node counts as having subscribers while the cluster version is held', async () => {
-  const scenario = await open({
-    before: (created) => Object.assign(created.node(1).deps.options, { holdClusterVersion: true }),
-  });
-  slowNode3(scenario);
-  await connect(scenario, 3).call('SUBSCRIBE news', FAST_MS);
-  expect(await connect(scenario, 1).call('PUBLISH news 1')).toBe(1);
-});

@@ -145,13 +145,6 @@ describe('a resize', () => {
     expect(await states()).toBe('up up up draining draining');
   });
 
-  it('can be undone while the cluster version is held', async () => {
-    const { resize, states } = await open(5, { holdClusterVersion: true });
-    await resize(3);
-    await resize(5);
-    expect(await states()).toBe(ALL_UP);
-  });
-
   it('fails if another resize undoes its running and queued drains', async () => {
     const { admin, resize, states } = await open();
     const request = { count: 3, drainOnly: true };

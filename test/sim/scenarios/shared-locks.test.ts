@@ -48,23 +48,17 @@ const sharers = (scenario: Scenario, node = 1): number =>
     .flatMap(({ stateMachine }) => stateMachine?.locks.all() ?? [])
     .filter(({ sharedKeys }) => sharedKeys.includes(`\0${FLAGS}`)).length;
 
-it.each([
-  { holdClusterVersion: false, expected: 4 },
-  { holdClusterVersion: true, expected: 0 },
-])(
-  'has $expected shared intents at once if holdClusterVersion is $holdClusterVersion',
-  async ({ holdClusterVersion, expected }) => {
-    const scenario = await open({ holdClusterVersion });
-    const release = holdBack(scenario, isDecisive);
-    const attempts = [1, 1, 2, 3].map((node, i) => scenario.send(reader(i), scenario.node(node)));
-    await scenario.advance(300);
-    expect(sharers(scenario)).toBe(expected);
-    for (const node of scenario.cluster.nodes) expect(await scenario.get(FLAGS, node)).toBe('old');
-    expect(attempts.filter(({ reply }) => reply !== undefined)).toEqual([]);
-    release();
-    for (const attempt of attempts) expect(await scenario.awaitReply(attempt)).toBe('old,1');
-  },
-);
+it('has several shared intents at once', async () => {
+  const scenario = await open();
+  const release = holdBack(scenario, isDecisive);
+  const attempts = [1, 1, 2, 3].map((node, i) => scenario.send(reader(i), scenario.node(node)));
+  await scenario.advance(300);
+  expect(sharers(scenario)).toBe(4);
+  for (const node of scenario.cluster.nodes) expect(await scenario.get(FLAGS, node)).toBe('old');
+  expect(attempts.filter(({ reply }) => reply !== undefined)).toEqual([]);
+  release();
+  for (const attempt of attempts) expect(await scenario.awaitReply(attempt)).toBe('old,1');
+});
 
 it.each<[string, boolean, Command]>([
   [

@@ -171,10 +171,3 @@ it('a leader with a full disk prefers a slow successor to refusing writes', asyn
   await scenario.until('another node leads', () => (scenario.leader()?.id ?? 1) !== 1, 8_000);
   await writeFor(scenario, 1_000);
 });
-
-it('no node counts as slow below cluster version 11', async () => {
-  const scenario = await open({ options: { holdClusterVersion: true } });
-  setDiskLatency(scenario, 1, 100);
-  await writeFor(scenario, REACTION_MS);
-  expect(leaders(scenario)).toEqual([1, 1]);
-});

@@ -41,11 +41,11 @@ function readFile(hex: string, onUnsupported: (error: RkvError) => void, options
 }
 
 /** Returns the reasons for which the check before an import would skip keys. */
-async function check(hex: string, clusterVersion = 10): Promise<string[]> {
+async function check(hex: string): Promise<string[]> {
   const reasons: string[] = [];
   const onUnsupported = ({ message }: RkvError) => void reasons.push(message);
   const records = readFile(hex, onUnsupported, { onChecked: ignore });
-  await checkRecords(records, { onUnsupported, report: ignore, clusterVersion });
+  await checkRecords(records, { onUnsupported, report: ignore });
   return reasons;
 }
 
@@ -165,10 +165,6 @@ describe('RDB encodings', () => {
           if (reply === 'OK') JSON.parse(keyspace.run('json.get', 'k') as string);
           else expect(keyspace.keys()).toEqual([]);
         }
-  });
-
-  it('finds documents before importing into a cluster below version 10', async () => {
-    expect(await check(text('1'), 9)).toEqual([expect.stringContaining('cluster version 10')]);
   });
 });
 

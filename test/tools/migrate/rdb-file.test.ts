@@ -158,22 +158,6 @@ it('finds oversized keys and members, and invalid data, when it only checks', as
   ]);
 });
 
-it.for([
-  [9, 0x8000, 0],
-  [9, 0x8001, 1],
-  [10, 0x8001, 0],
-] as const)(
-  'checks a member for cluster version %i with %i bytes',
-  async ([clusterVersion, length, errors]) => {
-    const bytes = fileOf(`02017301800000${length.toString(16)}${'ff'.repeat(length)}`);
-    const found: string[] = [];
-    const onUnsupported = ({ message }: RkvError) => void found.push(message);
-    const records = readRdb(bytes, 'file', { ...OPTIONS, onChecked: ignore });
-    await checkRecords(records, { onUnsupported, report: ignore, clusterVersion });
-    expect(found).toEqual(Array(errors).fill(expect.stringContaining('version 10')));
-  },
-);
-
 it('skips metadata, empty collections and extra databases', async () => {
   const moduleData = '020705016100';
   const metadata = `f4010203f70a${moduleData}f30100000000${moduleData}f805f905`;

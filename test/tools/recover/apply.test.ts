@@ -1,8 +1,10 @@
 /** Plans and applies recovery on data directories built offline. */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { MIN_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import { openDataDir } from '../../../src/cluster/membership/data-dir.js';
 import {
   createInitialGroups,
@@ -34,7 +36,11 @@ const withNode = <T>(node: number, use: (survivor: Survivor) => Promise<T>): Pro
   withSurvivors([nodeDir(node)], ([survivor]) => use(survivor!));
 
 /** Creates the surviving nodes' directories as bootstrap would leave them. */
-async function bootstrap(survivors: readonly number[], nodes: number): Promise<void> {
+async function bootstrap(
+  survivors: readonly number[],
+  nodes: number,
+  finishes = true,
+): Promise<void> {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(i + 1));
   const plans = initialGroups(ids, nodes, 3);
   const peers = new Map(ids.map((id) => [id, `127.0.0.1:${id}`]));
@@ -47,7 +53,7 @@ async function bootstrap(survivors: readonly number[], nodes: number): Promise<v
       clusterId: 'c',
       immutableOptions: fingerprint,
     });
-    await opened.update({ bootstrapped: true });
+    if (finishes) await opened.update({ bootstrapped: true, clusterVersion: MIN_CLUSTER_VERSION });
     await opened.release();
     await withNode(node, async ({ log, state, writes }) => {
       const meta = new MetadataState(initialMetadata('test', peers, plans, 3));
@@ -112,6 +118,12 @@ it('is idempotent, and rejects a plan if a node has restarted or the data has ch
   await append(1, META_GROUP, command({ op: 'set-balancing', on: false }));
   await applyPlan(plan);
   expect(await metadataOf(1)).toMatchObject({ removedNodes: [2, 3], balancing: false });
+});
+
+it('leaves a survivor that never finished its bootstrap at a supported version', async () => {
+  await bootstrap([1], 3, false);
+  await applyPlan(await planRecovery([nodeDir(1)]));
+  expect((await metadataOf(1)).removedNodes).toEqual([2, 3]);
 });
 
 it('removes lost nodes even if the metadata group kept its quorum', async () => {
