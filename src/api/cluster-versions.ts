@@ -43,7 +43,7 @@ export const STORED_VERSIONS = {
   severalLostDisks: 11,
 } as const;
 
-// Version 12, not released yet.
+// Version 12, released in 1.0.0-rc.5.
 
 /** The answer to `delays` counts the node's link outages, and a node can be slow because of `flapping`. */
 export const FLAPPING_LINK_CLUSTER_VERSION = 12;
