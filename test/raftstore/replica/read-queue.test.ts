@@ -21,7 +21,7 @@ function setup() {
     result: VALUE as ReadResult | Promise<ReadResult>,
     term: 1,
     log: [] as string[],
-    readIndexCalls: [] as string[],
+    readIndexCalls: [] as number[],
     needingTime: [] as PendingRead[],
     woken: 0,
     canStartRound: true,
@@ -69,7 +69,7 @@ function setup() {
     },
     raft: {
       leaseIndex: () => ({ index: state.applied, term: state.term }),
-      readIndex: (round: number, mode: string) => state.readIndexCalls.push(`${round} ${mode}`),
+      readIndex: (round: number) => state.readIndexCalls.push(round),
     },
     wake: () => void state.woken++,
     fail: (error: unknown) => state.log.push(String(error)),
@@ -108,11 +108,11 @@ describe('linearizable reads', () => {
     begin();
     read('c');
     begin();
-    expect(state.readIndexCalls).toEqual(['1 confirmed']);
+    expect(state.readIndexCalls).toEqual([1]);
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     begin();
     expect(state.log).toEqual(['a:reply', 'b:reply']);
-    expect(state.readIndexCalls).toEqual(['1 confirmed', '2 confirmed']);
+    expect(state.readIndexCalls).toEqual([1, 2]);
   });
 
   it('yield when the time budget is spent and continue in the next iteration', () => {
@@ -182,7 +182,7 @@ describe('linearizable reads', () => {
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(5) });
     expect(state.log).toEqual(['a:not-leader']);
     begin();
-    expect(state.readIndexCalls.at(-1)).toBe('2 confirmed');
+    expect(state.readIndexCalls.at(-1)).toBe(2);
   });
 
   it('are rejected on timeout or when the queue is full', () => {
@@ -206,7 +206,7 @@ describe('linearizable reads', () => {
     read('c', LEASE);
     begin();
     expect(state.log).toEqual(['a:reply', 'b:reply']);
-    expect(state.readIndexCalls).toEqual(['1 confirmed', '2 confirmed']);
+    expect(state.readIndexCalls).toEqual([1, 2]);
   });
 
   it('advance log time once when they find an expired key', () => {
