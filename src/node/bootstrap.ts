@@ -40,15 +40,17 @@ export async function bootstrapCluster(
   const { bootstrap, options } = context.nodeOptions;
   // For these options, 1.0.0-rc.2 created several shards, which this plan's shard would overlap. Only
   // that release created such groups before recording the version.
-  const hadOtherPlan = options.shards === 'auto' && (bootstrap?.size ?? 1) > options.replicas;
+  const planDiffersFromRc2 = options.shards === 'auto' && (bootstrap?.size ?? 1) > options.replicas;
   const hasGroups = storage.log.restored.groups.size > 0;
-  if (hadOtherPlan && hasGroups && dataDir.identity.bootstrapVersion === undefined)
+  if (planDiffersFromRc2 && hasGroups && dataDir.identity.bootstrapVersion === undefined)
     throw olderDirectoryError(options.dataDir, STORED_VERSIONS.initial);
 
   await waitForBootstrapNodes(context, link);
   const version = Math.min(maxClusterVersion(context), ...link.maxVersions.values());
   assert(version >= MIN_CLUSTER_VERSION, 'the handshake refuses older peers');
-  if (hadOtherPlan) await dataDir.update({ bootstrapVersion: version, clusterVersion: version });
+  // Recorded before any group exists, so that the check above passes if this node crashes now.
+  if (planDiffersFromRc2)
+    await dataDir.update({ bootstrapVersion: version, clusterVersion: version });
   meta.bootstrapVersion = version;
   const { groups, metadata } = planCluster(context);
   meta.adopt(metadata);

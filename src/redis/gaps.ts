@@ -8,7 +8,9 @@
  * - **Cause.** A retryable error or an unknown outcome leaves a gap, and so does `SKIPPED` itself. An error
  *   that Redis would give too, such as WRONGTYPE, does not.
  * - **Scope.** A gap stops the commands that must follow the failed one (ordering.ts). It covers one
- *   bucket if that command was ordered only within its slot, and otherwise the whole connection.
+ *   bucket if that command was ordered only within its slot, and otherwise the whole connection. Commands
+ *   wait in *lanes* (lane.ts), which have the same scopes. Of those that wait already, a gap stops only
+ *   the ones in its own lane, because those in other lanes may precede the failed command.
  * - **End.** A gap closes once the failure has been sent to the client and no input is left, since the
  *   client may have sent any further command in response to the failure.
  *

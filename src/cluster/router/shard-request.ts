@@ -19,7 +19,8 @@
  * Once a try of a write has gone unanswered, it may still be applied (`#mayBeApplied`). From then on:
  *
  * - Every try has the same request ID, by which the shard deduplicates it.
- * - No error may say that the write was not applied. It can only fail with `OUTCOME_UNKNOWN`.
+ * - No error may say that the write was not applied. It can only fail with `OUTCOME_UNKNOWN`, unless it
+ *   is an idempotent operation (`#access`).
  */
 
 import { ERRORS, RkvError } from '../../api/errors.js';
@@ -508,7 +509,8 @@ export class ShardRequest {
       this.#routed.read === UNCONFIRMED &&
       this.#replicas.switchToLeader()
     ) {
-      // A follower may not have applied the end of the restore, and a refusal is never validated.
+      // A follower may not have applied the end of the restore. The coordinator validates only the
+      // data of an unconfirmed read, so it would pass this stale refusal on to the client.
       this.run();
     } else if (code === 'OVERLOADED' && this.#fallBackToLocalReplica()) {
       this.#retry();

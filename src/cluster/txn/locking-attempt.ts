@@ -6,7 +6,8 @@
  *    if the leader changes or its lease ends. A later grant has another *token*, so every operation
  *    checks that the token is still the one under which the keys were read.
  * 2. **Stage**, for some attempts. A grant does not block readers. A *chunk* in the log does, and it also
- *    carries the writes of a long command, which do not fit in one entry.
+ *    carries the writes of a long command, which do not fit in one entry. `Staging` says which locks
+ *    are staged.
  * 3. **Prepare.** Each shard replaces the grant with an *intent* in its log. The attempt has committed
  *    once all of them have done so, and the `Resolver` then applies the writes and releases the locks.
  *
@@ -108,6 +109,8 @@ interface Votes {
  * - `now`: the latest log time that the shards have reported. This is always safe.
  * - `last-use`: backdated to the time that each shard's leader reports. See `lastUse`.
  * - `range-lock`: the attempt's range locks already cover the keys, and have been counted.
+ *
+ * `fetchLocally` can improve on the first two, because a local leader also reports its last write.
  *
  * @see docs/internals/transactions.md, "Locks on missing keys"
  */
@@ -398,7 +401,7 @@ export class LockingAttempt extends Attempt {
   }
 
   #countLocksFrom(unchangedSince: EpochMs): void {
-    this.time.onLocked(false, unchangedSince);
+    this.time.onLocked(/* coversAllShards */ false, unchangedSince);
   }
 
   /**

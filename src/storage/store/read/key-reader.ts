@@ -21,8 +21,8 @@
  * `#checkIsCurrent` reports corruption instead. The checks that need extra lookups run only in tests
  * (test/support/read-layers.ts).
  *
- * A read is synchronous, so its result cannot be stale. `load` only spares a later read of many keys
- * from missing (ADR 8).
+ * A read is synchronous, so its result cannot be stale. `load` is only an optimization: it brings many
+ * keys into layer 1, so that a later read of them need not wait for the disk (ADR 8).
  */
 
 import { RkvError } from '../../../api/errors.js';
@@ -156,7 +156,8 @@ export class KeyReader {
     const { version } = readValidator;
     const reads: { request: PrefetchRequest; key: Uint8Array }[] = [];
     for (const request of requests) {
-      // Collects the reads that reach the store, to run them together in the thread pool.
+      // Collects the reads that reach the store, to run them together in the thread pool. Returning
+      // undefined declines the read for now.
       const stored = this.#readStored(request, (key) => void reads.push({ request, key }));
       if (stored && this.#needsRead(request)) this.#cache(request, stored);
     }
