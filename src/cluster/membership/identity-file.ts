@@ -126,7 +126,9 @@ function checkClusterVersion(fields: Fields, path: string): void {
   // A node that stopped during its bootstrap has yet to agree on a version. It must be able to
   // continue, because the nodes that have finished accept no other disk.
   const isUndecided = bootstrapped === false && bootstrapVersion === undefined;
-  if (typeof version !== 'number' || (version < min && !isUndecided))
+  // `rkv/runtime` has no cluster versions, so its directories keep the initial one. Only it stores `members`.
+  const isRuntime = (fields.immutableOptions as Fields | undefined)?.members !== undefined;
+  if (typeof version !== 'number' || (version < min && !isUndecided && !isRuntime))
     throw olderDirectoryError(path, version);
   if (version <= max) return;
   throw unsupported(
