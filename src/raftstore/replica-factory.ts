@@ -116,7 +116,6 @@ function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): R
     heartbeatTicks: ticks(limits.heartbeatMs),
     preVote: true,
     checkQuorum: true,
-    // Ticks are too coarse for short leases, so `LeaderLease` keeps them on the node's clocks.
     maxAppendBytes: limits.maxAppendBytes,
     maxAppendEntries: MAX_ENTRIES_AT_ONCE,
     maxInflightMessages: limits.maxInflightMessages,
