@@ -8,6 +8,7 @@ import type { Addresses } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
 import { IS_WINDOWS } from '../common/platform.js';
 import { isDiskError } from '../common/volume.js';
+import { type ErrorReport, fromErrorReport } from '../config/launcher-ipc.js';
 import type { Child, ChildExit } from './child.js';
 
 const BACKOFF = new Backoff(200, 10_000);
@@ -225,10 +226,12 @@ export class SupervisedNode {
         this.#fail(new RkvError('STORAGE_FAILED', `node ${this.id}: ${decision.reason}`, { hint }));
         return;
       }
-      const { failure } = exit;
-      const message = failure === null ? decision.reason : failure.message;
-      const hint = failure === null ? { hint: `see ${this.#settings.log}` } : {};
-      this.#fail(new RkvError(failure?.code ?? 'NOT_READY', `node ${this.id}: ${message}`, hint));
+      const failure: ErrorReport = exit.failure ?? {
+        code: 'NOT_READY',
+        message: decision.reason,
+        hint: `see ${this.#settings.log}`,
+      };
+      this.#fail(fromErrorReport({ ...failure, message: `node ${this.id}: ${failure.message}` }));
       return;
     }
     this.#failedStarts = decision.failedStarts;

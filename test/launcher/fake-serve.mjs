@@ -53,8 +53,8 @@ process.stdout.write(`fake node ${id}, start ${count}, argv ${process.argv.slice
 
 const misbehaves = count <= (behavior.times ?? Number.POSITIVE_INFINITY);
 if (behavior.exit !== undefined && misbehaves) {
-  if (behavior.code)
-    await report({ kind: 'failed', code: behavior.code, message: behavior.message });
+  const { code, message, hint } = behavior;
+  if (code) await report({ kind: 'failed', code, message, hint });
   process.exit(behavior.exit);
 }
 

@@ -49,12 +49,14 @@ describe('membership changes', () => {
 
   it('a node that fails to join is reported and cleaned up', async () => {
     await home.up({ nodes: 1 });
-    misbehave({ 10: { exit: 7, code: 'WRONG_IDENTITY', message: 'it was removed' } });
+    const hint = 'join under a new ID';
+    misbehave({ 10: { exit: 7, code: 'WRONG_IDENTITY', message: 'it was removed', hint } });
     await expect(
       callSupervisor(home.cluster, { op: 'add', labels: {}, timeoutMs: 20_000 }),
     ).rejects.toMatchObject({
       code: 'WRONG_IDENTITY',
       message: 'node 10: it was removed',
+      details: { hint },
     });
     expect(recorded().map(({ id }) => id)).toEqual([1]);
     expect(existsSync(home.clusterPath('node-10'))).toBe(false);
