@@ -64,6 +64,10 @@ it.runIf(hasPrograms)(
       const add = `user add ${user} --rights ${rights} --new-password-file - --cluster ${cluster.name}`;
       await sandbox.json(add.split(' '), { input: PASSWORD, env: { RKV_PASSWORD: PASSWORD } });
     }
+    // A first login hashes the password and asks a quorum for the users. If the partition delayed it,
+    // the check could fail at AUTH instead of at the role.
+    const { redis, http } = cluster.nodes[2]!.addresses;
+    await track(new Redis(`redis://haproxy:${PASSWORD}@${redis}`)).info();
     const { path, log } = await startHaproxy(cluster, { CHECK_PASSWORD: PASSWORD });
     const connectToNode3 = () =>
       waitFor('a connection to node 3', async () => {
@@ -80,9 +84,8 @@ it.runIf(hasPrograms)(
     ]);
     const fault = injectFault(at, { kind: 'partition', links, clog: true, forMs: 120_000 });
     await waitFor('the client to move', async () => (await nodeOf(client)) !== '3');
-    await waitFor('the failed check', () => /node3 is DOWN.*role:master/.test(log()));
+    await expect.poll(log, { timeout: 30_000 }).toMatch(/node3 is DOWN.*role:master/);
     expect(await client.getset('k', 'during')).toBe('before');
-    const { redis, http } = cluster.nodes[2]!.addresses;
     await expectHandshakes(`redis://admin:${PASSWORD}@${redis}`);
     expect((await fetch(`http://${http}/livez`)).status).toBe(200);
 
