@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { TempCluster } from '../lib/cluster.js';
 import { cpuTimeMs, residentMb, timeMs, waitFor } from '../lib/process.js';
-import { limitNodeMemory } from './memory-limits.js';
+import { LONG_SCRIPT, limitNodeMemory } from './memory-limits.js';
 import { connectPool, isError } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 import { scrape } from './soak-resources.js';
@@ -13,8 +13,6 @@ const SAMPLES_PER_PERIOD = 50;
 const TIMEOUT_MS = 60_000;
 /** How far the last period's memory may exceed the peak of the first half, by which time the WAL is full. */
 const MAX_MEMORY_GROWTH = 1.15;
-/** Runs long enough to need a worker thread, which a node that is short of memory refuses. */
-const LONG_SCRIPT = 'for i = 1, 2e7 do end return redis.call("INCR", KEYS[1])';
 
 async function* run(context: BenchContext): AsyncGenerator<Sample> {
   const { scope, root, quick, nodeCount = 3, memoryMib = 512 } = context;

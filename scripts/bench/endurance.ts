@@ -11,7 +11,7 @@ import { TempCluster } from '../lib/cluster.js';
 import { residentMb } from '../lib/process.js';
 import { startArchiver, startBackupCommand } from './archiver.js';
 import { countStrings, loadKeys } from './dataset.js';
-import { limitNodeMemory } from './memory-limits.js';
+import { LONG_SCRIPT, limitNodeMemory } from './memory-limits.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 import { connectThroughSentinel, RedisLoad, runWatchers, startQueue } from './soak-load.js';
 import { measureResources } from './soak-resources.js';
@@ -24,8 +24,6 @@ const LIGHT = { durationMs: 540_000, tickMs: 1000, connectionIntervalMs: 10_000 
 const QUICK_PHASE_MS = 5000;
 /** How far a peak in the last third may exceed that of the second third. The caches fill in the first. */
 const MAX_MEMORY_GROWTH = 1.05;
-/** Runs long enough to need a worker thread, which a node that is short of memory refuses. */
-const LONG_SCRIPT = 'for i = 1, 2e7 do end return redis.call("INCR", KEYS[1])';
 
 /** Uses a new connection, channel, script and key, all of which a node must forget afterward. */
 async function runShortConnection(address: string): Promise<void> {

@@ -25,3 +25,6 @@ export function limitNodeMemory(scope: Scope, nodes: number, memoryMib: number) 
     oomKills: () => cgroups.reduce((sum, cgroup) => sum + countOomKills(cgroup), 0),
   };
 }
+
+/** Runs long enough to need a worker thread, which a node that is short of memory refuses. */
+export const LONG_SCRIPT = 'for i = 1, 2e7 do end return redis.call("INCR", KEYS[1])';
