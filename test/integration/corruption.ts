@@ -3,7 +3,7 @@ import { cp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect } from 'vitest';
-import { clusterStatus } from '../../src/launcher/operations.js';
+import { callSupervisor, clusterStatus } from '../../src/launcher/operations.js';
 import { openLevelStore } from '../../src/storage/engine/level-store.js';
 import { TABLE_CODES, tableOfKey } from '../../src/storage/store/encoding/keys.js';
 import {
@@ -13,7 +13,7 @@ import {
   searchFrame,
   segmentKey,
 } from '../../src/storage/wal/format.js';
-import { type LocalCluster, type RunResult, type Sandbox, waitFor } from './support.js';
+import { type LocalCluster, type Sandbox, waitFor } from './support.js';
 
 export interface WalFile {
   readonly path: string;
@@ -190,24 +190,18 @@ export async function replaceDirectory(dir: string, other: string): Promise<() =
 export class Victim {
   readonly id: number;
   readonly dir: string;
-  readonly #sandbox: Sandbox;
-  readonly #name: string;
+  /** The supervisor is called directly, because the CLI would start a process each time. */
+  readonly #cluster: { readonly home: string; readonly name: string };
 
   constructor(sandbox: Sandbox, cluster: LocalCluster, id: number) {
     this.id = id;
     this.dir = join(cluster.dir, `node-${id}`);
-    this.#sandbox = sandbox;
-    this.#name = cluster.name;
+    this.#cluster = { home: sandbox.home, name: cluster.name };
   }
 
-  /** Bypasses the CLI, because polling it would start a process each time. */
   async #status() {
-    const { nodes } = await clusterStatus({ home: this.#sandbox.home, name: this.#name });
+    const { nodes } = await clusterStatus(this.#cluster);
     return nodes.find((node) => node.id === this.id) ?? expect.fail(`no node ${this.id}`);
-  }
-
-  #command(...args: string[]): Promise<RunResult> {
-    return this.#sandbox.rkv(['cluster', ...args, '--name', this.#name, '--json']);
   }
 
   /** Copies the directory while the node is frozen, as a volume snapshot would. */
@@ -219,21 +213,24 @@ export class Victim {
 
   /** Kills the node without an automatic restart. */
   async kill(): Promise<void> {
-    const result = await this.#command('kill', `${this.id}`);
-    if (result.code !== 0) expect.fail(result.stderr);
+    await callSupervisor(this.#cluster, {
+      op: 'kill',
+      node: this.id,
+      signal: 'SIGKILL',
+      respawn: false,
+    });
   }
 
   /** Starts the node and waits until every shard is serving. */
-  async start(): Promise<void> {
-    const result = await this.#command('restart', `${this.id}`);
-    if (result.code !== 0) expect.fail(`node ${this.id}: ${result.stderr}${result.stdout}`);
+  async start(timeoutMs = 30_000): Promise<void> {
+    await callSupervisor(this.#cluster, { op: 'restart', node: this.id, timeoutMs });
   }
 
   /** Starts the node, waits for it to exit with `code`, and returns its new log output. */
   async expectStartupFailure(code: number): Promise<string> {
     const before = (await this.logs()).length;
     const earlier = (await this.#status()).lastExit?.at;
-    await this.#command('restart', `${this.id}`, '--timeout', '1s');
+    await this.start(1000).catch(() => undefined);
     await waitFor(`node ${this.id} to exit with ${code}`, async () => {
       const { pid, lastExit } = await this.#status();
       return pid === null && lastExit?.at !== earlier && lastExit?.code === code;
