@@ -3,9 +3,10 @@
  * Called by .ci/run with a directory for the test reports, one that has the image's `node`, and one
  * that has the newest supported `node`.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { delimiter, join, relative } from 'node:path';
+import { execa } from 'execa';
 import type { JsonTestResults } from 'vitest/node';
 import { exitWithUsage } from './lib/options.js';
 
@@ -19,22 +20,21 @@ const totals = { passed: 0, failed: 0, skipped: 0 };
 const failedScripts: string[] = [];
 const fileTimes: { readonly path: string; readonly seconds: number }[] = [];
 
-function npmRun(script: string, ...args: string[]): boolean {
+async function npmRun(script: string, ...args: string[]): Promise<boolean> {
   const label = `${script} (Node.js ${execFileSync('node', ['--version']).toString().trim()})`;
   console.log(`Running ${label}`);
-  const { status } = spawnSync('npm', ['run', script, '--', ...args], { stdio: 'inherit' });
-  if (status !== 0) failedScripts.push(label);
-  return status === 0;
+  const { failed } = await execa({ stdio: 'inherit', reject: false })`npm run ${script} -- ${args}`;
+  if (failed) failedScripts.push(label);
+  return !failed;
 }
 
-for (const check of ['check:types', 'check:lint', 'check:unused']) {
-  totals[npmRun(check) ? 'passed' : 'failed'] += 1;
-}
+const checks = ['check:types', 'check:lint', 'check:unused'].map((check) => npmRun(check));
+for (const ok of await Promise.all(checks)) totals[ok ? 'passed' : 'failed'] += 1;
 
 /** @param filters - Run only the files whose path contains one of these. */
-function runTier(tier: string, ...filters: string[]): void {
+async function runTier(tier: string, ...filters: string[]): Promise<void> {
   const path = join(mkdtempSync(join(reportDir, 'report-')), 'results.json');
-  const ok = npmRun(
+  const ok = await npmRun(
     tier,
     ...filters,
     ...REPORTERS.map((name) => `--reporter=${name}`),
@@ -53,14 +53,14 @@ function runTier(tier: string, ...filters: string[]): void {
     fileTimes.push({ path: relative('.', name), seconds: (endTime - startTime) / 1000 });
 }
 
-runTier('test', SMOKE_TEST);
+await runTier('test', SMOKE_TEST);
 process.env.PATH = `${newestDir}${delimiter}${process.env.PATH}`;
-runTier('test');
+await runTier('test');
 process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
-runTier('test', SMOKE_TEST);
+await runTier('test', SMOKE_TEST);
 // This tier starts thousands of processes, which all compile the same modules.
 process.env.NODE_COMPILE_CACHE = join(reportDir, 'compile-cache');
-runTier('test:integration');
+await runTier('test:integration');
 
 console.log('Slowest files:');
 fileTimes.sort((a, b) => b.seconds - a.seconds);
