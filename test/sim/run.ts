@@ -259,6 +259,7 @@ export class Run {
     const { timeline } = cluster;
     timeline.log('healing');
     nemesis.heal();
+    cluster.network.flushBacklogs();
     this.watchers.isHealing = true;
     this.pipelines.stop();
     this.queues.stop();

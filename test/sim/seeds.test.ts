@@ -20,6 +20,8 @@ const REGRESSION_SEEDS = [
   31, // A snapshot was corrupted before installation. A failed apply left the core's applied index behind.
   123, // A lagging clock.
   148, // An installed snapshot was deleted.
+  285, // The simulated network kept a backlog after its bandwidth was restored.
+  436, // The model rejected a start that failed on a full disk, which had been freed while it hung.
   1002, // A commit larger than the write queue was refused on every retry.
   1011, // An expiry time came from an untrusted clock.
   1748, // A SCAN that waited for several long commands went to the coordinator, which refused it.

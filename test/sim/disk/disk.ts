@@ -57,6 +57,8 @@ export class Disk {
   #durableNames: Directory = new Map();
   #nameChanges: DirectoryChange[] = [];
   #hung: (() => void)[] = [];
+  /** The last process that got ENOSPC. */
+  #lastRefused: Process | null = null;
 
   constructor(rng: Rng, coverage: Coverage) {
     this.rng = rng;
@@ -90,8 +92,14 @@ export class Disk {
     return names.slice(0, -1).some((name) => this.names.get(name) === file);
   }
 
-  get isSpaceLimited(): boolean {
-    return this.faults.freeBytes !== null;
+  /** Whether the process has had reason to think that the disk is full, even if it no longer is. */
+  wasFullFor(process: Process): boolean {
+    return this.faults.freeBytes !== null || this.#lastRefused === process;
+  }
+
+  noSpaceError(process: Process): Error {
+    this.#lastRefused = process;
+    return systemError('ENOSPC');
   }
 
   get free(): number {
@@ -199,7 +207,9 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     }
     if (faults.freeBytes === 0 && position + length > file.cache.length) {
       coverage.hit('disk: ENOSPC');
-      this.#disk.submit(this.#process, 'disk no-space', () => done(systemError('ENOSPC'), 0));
+      this.#disk.submit(this.#process, 'disk no-space', () =>
+        done(this.#disk.noSpaceError(this.#process), 0),
+      );
       return;
     }
     const short = length > 1 && this.#disk.rng.permille(faults.shortWrites);
@@ -258,7 +268,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     if (mode === 'fill') {
       if (this.#disk.faults.freeBytes === 0) {
         this.#disk.coverage.hit('disk: ENOSPC');
-        throw systemError('ENOSPC');
+        throw this.#disk.noSpaceError(this.#process);
       }
       const created = new SimFile(Buffer.alloc(0));
       this.#disk.rename((names) => names.set(name, created));
@@ -331,7 +341,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
 
   async fill(name: string, bytes: number): Promise<void> {
     await this.#step('fill');
-    if (this.#disk.faults.freeBytes !== null) throw systemError('ENOSPC');
+    if (this.#disk.faults.freeBytes !== null) throw this.#disk.noSpaceError(this.#process);
     const created = new SimFile(Buffer.alloc(bytes));
     this.#disk.rename((names) => names.set(name, created));
   }

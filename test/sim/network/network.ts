@@ -49,6 +49,8 @@ interface WireState {
   readonly arrivals: Map<StreamKind, number>;
   /** When the queued data will have been sent. */
   idleAt: number;
+  /** Completes the transmission of each frame that is under way, in the order of sending. */
+  readonly inFlight: Set<() => void>;
   held: HeldFrame[];
   /** Number of cuts so far, used to ignore the keepalive timer of an earlier cut. */
   cuts: number;
@@ -87,7 +89,14 @@ export class Network {
     const key = from * 1000 + to;
     let state = this.#wires.get(key);
     if (state === undefined) {
-      state = { wire: { ...HEALTHY_WIRE }, arrivals: new Map(), idleAt: 0, held: [], cuts: 0 };
+      state = {
+        wire: { ...HEALTHY_WIRE },
+        arrivals: new Map(),
+        idleAt: 0,
+        inFlight: new Set(),
+        held: [],
+        cuts: 0,
+      };
       this.#wires.set(key, state);
     }
     return state;
@@ -145,12 +154,29 @@ export class Network {
     const sentAt = stream === 'control' ? now + sendMs : state.idleAt;
     const arrival = Math.max(sentAt + this.latency(from, to), state.arrivals.get(stream) ?? 0);
     state.arrivals.set(stream, arrival);
-    this.timeline.at(arrival, null, stream, () => {
+    const arrive = (): void => {
+      if (!state.inFlight.delete(arrive)) return;
       if (state.wire.cut || state.held.length > 0) {
         this.coverage.hit('network: frame held by a partition');
         state.held.push({ deliver });
       } else deliver();
-    });
+    };
+    state.inFlight.add(arrive);
+    this.timeline.at(arrival, null, stream, arrive);
+  }
+
+  /**
+   * Delivers the frames that still queue for bandwidth. Arrival times are fixed when a frame is sent,
+   * so a backlog would otherwise keep draining at the limited rate after that fault has ended.
+   */
+  flushBacklogs(): void {
+    for (const state of this.#wires.values()) {
+      if (state.idleAt <= this.timeline.now) continue;
+      state.idleAt = 0;
+      state.arrivals.clear();
+      // As in `heal`, whose frames are older and must arrive first.
+      for (const arrive of state.inFlight) this.timeline.after(0.01, null, 'flushed', arrive);
+    }
   }
 
   /** Whether neither direction is cut. */

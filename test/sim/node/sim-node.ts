@@ -224,7 +224,8 @@ export class SimNode {
     if (this.isFenced && !this.isRolledBack && !this.mayBeFenced)
       this.deps.onBug(this, `fenced without a rollback: ${error.message}`);
     // Startup waits only a few seconds for disk space; a later attempt may succeed.
-    const isOutOfSpace = running.node === null && error.code === 'FULL' && this.disk.isSpaceLimited;
+    const isOutOfSpace =
+      running.node === null && error.code === 'FULL' && this.disk.wasFullFor(process);
     const isFencedExit = this.isFenced && error.code === 'WRONG_IDENTITY';
     if (!isOutOfSpace && !isFencedExit && !this.expectedFatalErrors.has(error.code))
       this.deps.onBug(this, thrown);
