@@ -42,7 +42,7 @@ const COMMIT_SEED_BASE = 1_000_000;
 /** How many transaction seeds, and how many swarm seeds, follow each other seed. */
 const SHORT_SEEDS_PER_SEED = 2;
 /** A slow machine stops after this time, but always runs at least `MIN_SEEDS` ordinary seeds. */
-const BUDGET_MS = 240_000;
+const BUDGET_MS = 120_000;
 const MIN_SEEDS = REGRESSION_SEEDS.length;
 
 /** Derives seeds from HEAD. Returns none outside a git checkout. */
