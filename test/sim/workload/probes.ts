@@ -14,6 +14,8 @@ import type { Command } from './pipelines.js';
 const CHANNEL = 'probes';
 /** The time between two probes of a node. */
 const INTERVAL_MS = [50, 200] as const;
+/** A node is not ready while it knows no leader, which is the case for two round trips of a transfer. */
+const LEADER_TRANSFER_MS = 10;
 /** One hash tag in each quarter of the slots. */
 const TAGS = ['b', 'c', 'd', 'a'];
 
@@ -71,8 +73,9 @@ export class ProbeWorkload {
     const probe: Probe = { node: node.id, kind, sentAt, latencyMs: Infinity, error: 'no reply' };
     this.probes.push(probe);
     if (!grpc!.isReady()) {
-      probe.error = 'the node is not ready';
-      return;
+      process.schedule(LEADER_TRANSFER_MS, 'probe', () => {
+        if (!grpc!.isReady()) this.probes.push({ ...probe, error: 'the node is not ready' });
+      });
     }
     const [command, expected] = PROBES[kind]!(`probe:${node.id}:${this.#rng.below(8)}`);
     const connection = port((reply) => {
