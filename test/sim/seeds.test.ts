@@ -34,8 +34,11 @@ const REGRESSION_SEEDS = [
   1_246_609_701, // A new leader copied its lock table before it had applied its log.
   2_000_091_276, // The final operations began while a long command waited for a dropped call.
 ];
-/** Each kind of lasting fault and each role, counted from the first latency seed. */
-const LATENCY_SEEDS = [1, 2, 8, 9, 15];
+/**
+ * Each kind of lasting fault and each role, counted from the first latency seed. In 67, a FLUSHDB once
+ * held up the transactions of another database.
+ */
+const LATENCY_SEEDS = [1, 2, 8, 9, 15, 67];
 const DAMAGE_SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
 const COMMIT_SEED_COUNT = 50;
 const COMMIT_SEED_BASE = 1_000_000;

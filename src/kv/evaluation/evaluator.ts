@@ -37,7 +37,7 @@ import {
 } from '../operation.js';
 import { declaredLocks } from '../participant/declared-locks.js';
 import { fromKeyId, type IntentReply, type KeyId, toKeyId } from '../participant/intent.js';
-import { NO_LOCKS } from '../participant/lock-scope.js';
+import { conflictsWithClear, NO_LOCKS } from '../participant/lock-scope.js';
 import { type Lock, LockTable } from '../participant/lock-table.js';
 import {
   type Blocked,
@@ -594,9 +594,10 @@ export class Evaluator {
     if (rejection !== null) return rejection;
     const error = checkRestoreAccess(this.#locks.findOpenRestore(buckets), 'writer', 'all-keys');
     if (error !== null) return refused(error.reply.code);
-    const [lock] = this.#locks.all();
-    if (lock !== undefined) return { kind: 'blocked', lock, wants: 'everything' };
     const database = command.name === 'flushall' ? null : command.database;
+    const wants = { database };
+    const lock = this.#locks.all().find((each) => conflictsWithClear(each, wants));
+    if (lock !== undefined) return { kind: 'blocked', lock, wants };
     const replies: BucketReply[] = [];
     const clears: DatabaseClear[] = [];
     for (let bucket = buckets.first; bucket <= buckets.last; bucket++) {

@@ -115,7 +115,7 @@ export class RestoreOperations {
     if (buckets.some((bucket) => this.#locks.isImporting(bucket))) {
       // An import batch that holds locks could otherwise commit into a cleared or opened bucket.
       const lock = this.#locks.all().find((each) => isAbort || belongsToWriter(each));
-      if (lock !== undefined) return { kind: 'blocked', lock, wants: 'everything' };
+      if (lock !== undefined) return { kind: 'blocked', lock, wants: { database: null } };
     }
     const marker = endedMarker(id);
     const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));

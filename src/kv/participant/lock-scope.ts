@@ -5,7 +5,7 @@
  */
 
 import { NameSet } from '../../common/map-key.js';
-import type { KeyId, KeyIdRange, LockScope } from './intent.js';
+import { type KeyId, type KeyIdRange, type LockScope, toKeyId } from './intent.js';
 
 export const NO_LOCKS: LockScope = { keys: [], sharedKeys: [], ranges: [] };
 
@@ -22,6 +22,30 @@ export const lockedKeys = ({ keys, sharedKeys }: LockScope): readonly KeyId[] =>
 
 export const isEmptyScope = ({ keys, sharedKeys, ranges }: LockScope): boolean =>
   keys.length + sharedKeys.length + ranges.length === 0;
+
+/** What a request needs in order to clear a database, or all of them if `database` is null. */
+export interface ClearScope {
+  readonly database: number | null;
+}
+
+export const isClearScope = (scope: LockScope | ClearScope): scope is ClearScope =>
+  'database' in scope;
+
+/**
+ * False only if the scope is confined to other databases. An empty scope does not tell: its script may
+ * have yet to find its keys, and a long command's intent does not list them.
+ */
+export function conflictsWithClear(scope: LockScope, { database }: ClearScope): boolean {
+  if (database === null || isEmptyScope(scope)) return true;
+  const start = toKeyId({ database, key: '' });
+  const end = toKeyId({ database: database + 1, key: '' });
+  const isCleared = (key: KeyId): boolean => key.startsWith(start);
+  return (
+    scope.keys.some(isCleared) ||
+    scope.sharedKeys.some(isCleared) ||
+    scope.ranges.some(([from, to]) => from < end && start < to)
+  );
+}
 
 /** Returns a test for the scopes that cannot be held together with this one. */
 export function conflictsWith(scope: LockScope): (other: LockScope) => boolean {

@@ -36,7 +36,13 @@ import {
   toKeyId,
   writesOf,
 } from './intent.js';
-import { inRanges, writesInRanges } from './lock-scope.js';
+import {
+  type ClearScope,
+  conflictsWithClear,
+  inRanges,
+  isClearScope,
+  writesInRanges,
+} from './lock-scope.js';
 import { Reservations } from './reservations.js';
 
 /** The keys of a `LockScope` that is still growing. */
@@ -238,8 +244,8 @@ export class LockTable {
   }
 
   /** Whether a request for `wants` would have to wait for this grant. */
-  isBlocking(grant: Grant, wants: LockScope | 'everything'): boolean {
-    if (wants === 'everything') return true;
+  isBlocking(grant: Grant, wants: LockScope | ClearScope): boolean {
+    if (isClearScope(wants)) return conflictsWithClear(grant, wants);
     const isExclusive = (key: KeyId) => this.isExclusive(grant, key);
     if (wants.keys.some((key) => isExclusive(key) || this.isSharing(grant, key))) return true;
     if (wants.sharedKeys.some(isExclusive)) return true;

@@ -41,7 +41,7 @@ import {
   writesOf,
 } from './intent.js';
 import { assertMayPrepare, assertMayStage } from './invariants.js';
-import { conflictsWith, NO_LOCKS } from './lock-scope.js';
+import { conflictsWith, conflictsWithClear, isClearScope, NO_LOCKS } from './lock-scope.js';
 import {
   type Grant,
   type Lock,
@@ -106,9 +106,9 @@ function delaysAny<W extends Waiter>(
 ): boolean {
   if (waiters.length === 0) return false;
   const conflicts = conflictsWith(scope);
-  return waiters.some(
-    (each) => (each.wants === 'everything' || conflicts(each.wants)) && hasPriority(each),
-  );
+  const isDelayed = ({ wants }: W): boolean =>
+    isClearScope(wants) ? conflictsWithClear(scope, wants) : conflicts(wants);
+  return waiters.some((each) => isDelayed(each) && hasPriority(each));
 }
 
 function toScope(items: readonly LockedItem[], ranges: readonly KeyIdRange[]): LockScope {

@@ -3,14 +3,14 @@
 import { NameSet } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import type { LockScope } from './intent.js';
+import { type ClearScope, isClearScope } from './lock-scope.js';
 
 const MIN_RESERVATION_MS = 50;
 export const MAX_RESERVATION_MS = 1_000;
 
 /** A request that is waiting for locks. */
 export interface Waiter {
-  /** FLUSHDB wants `everything`. */
-  readonly wants: LockScope | 'everything';
+  readonly wants: LockScope | ClearScope;
   /** When it began to wait, in cluster time. */
   readonly since: EpochMs;
 }
@@ -25,7 +25,7 @@ interface Reservation {
 
 /** Names each wanted lock, including its mode, so that scopes can be compared as sets. */
 function lockNames(wants: Waiter['wants']): string[] {
-  if (wants === 'everything') return [wants];
+  if (isClearScope(wants)) return [`c${wants.database}`];
   return [
     ...wants.keys.map((key) => `x${key}`),
     ...wants.sharedKeys.map((key) => `s${key}`),

@@ -59,6 +59,7 @@ import {
   type ShardWork,
 } from '../../kv/operation.js';
 import { type KeyId, toKeyId } from '../../kv/participant/intent.js';
+import { isClearScope } from '../../kv/participant/lock-scope.js';
 import type { Blocked, QueuedWaiter } from '../../kv/participant/participant.js';
 import { namedKeys } from '../../kv/request.js';
 import { BUSY_AFTER_MS, LOCK_RESEND_MS } from '../../kv/routing.js';
@@ -169,7 +170,7 @@ const endsWithClear = (entry: WriteEntry | undefined): boolean =>
 function wantedLocks({ work, blocked }: QueuedWrite, { wants }: Blocked): Blocked['wants'] {
   const earlier = blocked?.wants ?? wants;
   if (work.kind === 'lock' || earlier === wants) return wants;
-  if (earlier === 'everything' || wants === 'everything') return wants;
+  if (isClearScope(earlier) || isClearScope(wants)) return wants;
   return { ...wants, keys: [...new NameSet(earlier.keys.concat(wants.keys))] };
 }
 

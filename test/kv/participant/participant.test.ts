@@ -69,6 +69,36 @@ it('lets a grant block writes and other grants, but not reads', async () => {
   expect(await driver.write('del', 'b')).toBe('1');
 });
 
+describe('FLUSHDB of another database', () => {
+  const flush = () => driver.send({ ...command('flushdb'), database: 1 });
+
+  it('passes a grant and an intent, which then commits', async () => {
+    const token = driver.lock('txn', KEYS);
+    expect(await flush()).toBe('OK');
+    expect(await driver.send(prepare(token))).toBe('[prepared]');
+    expect(await flush()).toBe('OK');
+    expect(await driver.write('flushall')).toBe('blocked');
+    driver = await driver.restart();
+    await driver.send(COMMIT);
+    expect(await driver.read('mget', 'b', 'c')).toBe('[new, new]');
+  });
+
+  it.each([
+    ['\0', '\x01', 'OK'],
+    ['\x02', '\x03', 'OK'],
+    ['\x01a', '\x01b', 'blocked'],
+    ['\0', '\x10', 'blocked'],
+  ])('beside a lock from %j to %j is %s', async (from, to, outcome) => {
+    await driver.send(lockOperation('txn', ['c'], { ranges: [[from, to]] }));
+    expect(await flush()).toBe(outcome);
+  });
+
+  it('waits for a script that has yet to find its keys', async () => {
+    await driver.send({ ...lockOperation('txn', []), items: ITEMS });
+    expect(await flush()).toBe('blocked');
+  });
+});
+
 it('denies a lock request that its own abort has overtaken', async () => {
   await driver.send(ABORT);
   expect(driver.lock('txn', KEYS)).toBe('denied');

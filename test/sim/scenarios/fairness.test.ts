@@ -79,6 +79,28 @@ it.each<[string, Command, Command[]]>([
   }
 });
 
+it('queues only the transactions of its own database behind a waiting FLUSHDB', async () => {
+  const scenario = await Scenario.open({ options: { shards: 4, balanceMs: 0 } });
+  const { active } = scenario.cluster.steps;
+  active.add(({ node, pending, write }) => {
+    const isPrepare = pending.work.kind === 'prepare';
+    if (isPrepare) node.running?.process.schedule(1000, 'request', () => write(pending));
+    return isPrepare;
+  });
+  scenario.send(command('mset', 'a', '1', 'b', '1'), scenario.node(1));
+  await scenario.advance(50);
+  active.clear();
+  const flush = scenario.send(command('flushdb'), scenario.node(1));
+  await scenario.advance(50);
+  const write = command('mset', '{a}x', '1', '{b}x', '1');
+  const own = scenario.send(write, scenario.node(2));
+  expect(await scenario.execute({ ...write, database: 1 }, scenario.node(3))).toBe('OK');
+  await scenario.advance(50);
+  expect([flush.reply, own.reply]).toEqual([undefined, undefined]);
+  await scenario.awaitReply(own);
+  expect(await scenario.execute(command('dbsize'))).toBe('2');
+});
+
 it('does not let writers starve the readers', async () => {
   const { scenario, until, completed } = await startReaders([reader('a')]);
   const writes = [command('incr', 'a'), command('mset', 'a', '1', 'b', '1')];
