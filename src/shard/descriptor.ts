@@ -25,6 +25,9 @@ export interface BucketRange {
   readonly last: number;
 }
 
+export const hasAllBuckets = ({ first, last }: BucketRange): boolean =>
+  last - first + 1 === BUCKETS;
+
 export const contains = ({ first, last }: BucketRange, bucket: number): boolean =>
   first <= bucket && bucket <= last;
 

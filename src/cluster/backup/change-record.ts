@@ -8,8 +8,7 @@ import type { DatabaseClear, KeyWrite, WriteBatch } from '../../kv/entry/types.j
 import { CLEARS, readKey, writeKey } from '../../kv/entry/write-batch.js';
 import type { LockTable } from '../../kv/participant/lock-table.js';
 import { ByteReader, ByteWriter } from '../../rpc/codec/byte-codec.js';
-import type { BucketRange } from '../../shard/descriptor.js';
-import { BUCKETS } from '../../shard/slot.js';
+import { type BucketRange, hasAllBuckets } from '../../shard/descriptor.js';
 import type { RevisionSpan } from './position.js';
 import { isBackedUp } from './read-chunks.js';
 
@@ -68,7 +67,7 @@ export function toChangeBatches(
   range: BucketRange,
   locks: LockTable,
 ): ChangeBatch[] {
-  const isOnlyShard = range.last - range.first + 1 === BUCKETS;
+  const isOnlyShard = hasAllBuckets(range);
   const entryEndsAtPoint =
     isOnlyShard && !hasUnappliedWrites(locks) && locks.findOpenRestore(range) === undefined;
   const changesLocks = batches.some(({ extra }) => extra !== undefined && extra.changes.length > 0);
@@ -79,7 +78,7 @@ export function toChangeBatches(
     if (writes.length + clears.length === 0) continue;
     // The clears of a restore come with a change to its marker.
     const isFlush = clears.length > 0 && extra === undefined;
-    // A flush waits until the shard has no locks, so no transaction is partly applied before it.
+    // In the only shard, a flush waits for all intents, so no transaction is partly applied before it.
     if (isFlush && isOnlyShard) changes.push(BARE_POINT);
     const flushId = isFlush ? `${requestId?.session} ${requestId?.sequence}` : null;
     changes.push({ endsAtPoint, clears, flushId, writes });

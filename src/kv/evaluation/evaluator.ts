@@ -19,7 +19,7 @@ import type { RequestId } from '../../api/request.js';
 import { MAX_NESTED_WATCH_PREFIXES } from '../../api/watch.js';
 import { unreachable } from '../../common/assert.js';
 import type { EpochMs } from '../../common/time.js';
-import { contains } from '../../shard/descriptor.js';
+import { contains, hasAllBuckets } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
@@ -37,7 +37,7 @@ import {
 } from '../operation.js';
 import { declaredLocks } from '../participant/declared-locks.js';
 import { fromKeyId, type IntentReply, type KeyId, toKeyId } from '../participant/intent.js';
-import { conflictsWithClear, NO_LOCKS } from '../participant/lock-scope.js';
+import { conflictsWithClear, isConfinedTo, NO_LOCKS } from '../participant/lock-scope.js';
 import { type Lock, LockTable } from '../participant/lock-table.js';
 import {
   type Blocked,
@@ -586,6 +586,23 @@ export class Evaluator {
     return { kind: 'evaluated', outcome, batches: [batch], bytes: batchBytes(batch) };
   }
 
+  /** @param database - Null for FLUSHALL. */
+  #findFlushConflict(database: number | null): Blocked | null {
+    // With one shard, an archive has a point right before each flush. No transaction may be partly
+    // applied there, whatever its database.
+    const isOnlyShard = hasAllBuckets(this.#state.descriptor.range);
+    const lock = this.#locks
+      .all()
+      .find(
+        (each) =>
+          (isOnlyShard && each.state === 'prepared') || conflictsWithClear(each, { database }),
+      );
+    if (lock === undefined) return null;
+    // If the holder may have begun in another database, more like it could follow and starve the flush.
+    const isConfined = database !== null && isConfinedTo(lock, database);
+    return { kind: 'blocked', lock, wants: { database: isConfined ? database : null } };
+  }
+
   /** FLUSHDB and FLUSHALL. Clears the buckets that have no record of this request. */
   #flush(command: CommandRequest, requestId: RequestId | null, now: EpochMs): Evaluation {
     const buckets = coveredBuckets(command.buckets, this.#state.descriptor.range);
@@ -595,9 +612,8 @@ export class Evaluator {
     const error = checkRestoreAccess(this.#locks.findOpenRestore(buckets), 'writer', 'all-keys');
     if (error !== null) return refused(error.reply.code);
     const database = command.name === 'flushall' ? null : command.database;
-    const wants = { database };
-    const lock = this.#locks.all().find((each) => conflictsWithClear(each, wants));
-    if (lock !== undefined) return { kind: 'blocked', lock, wants };
+    const blocked = this.#findFlushConflict(database);
+    if (blocked !== null) return blocked;
     const replies: BucketReply[] = [];
     const clears: DatabaseClear[] = [];
     for (let bucket = buckets.first; bucket <= buckets.last; bucket++) {

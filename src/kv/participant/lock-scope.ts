@@ -31,18 +31,27 @@ export interface ClearScope {
 export const isClearScope = (scope: LockScope | ClearScope): scope is ClearScope =>
   'database' in scope;
 
-/**
- * False only if the scope is confined to other databases. An empty scope does not tell: its script may
- * have yet to find its keys, and a long command's intent does not list them.
- */
+const databaseRange = (database: number): KeyIdRange => [
+  toKeyId({ database, key: '' }),
+  toKeyId({ database: database + 1, key: '' }),
+];
+
+/** Whether the scope locks something in the database, and nothing in any other. */
+export function isConfinedTo(scope: LockScope, database: number): boolean {
+  const [start, end] = databaseRange(database);
+  return (
+    !isEmptyScope(scope) &&
+    lockedKeys(scope).every((key) => key.startsWith(start)) &&
+    scope.ranges.every(([from, to]) => start <= from && to <= end)
+  );
+}
+
+/** An empty scope conflicts too, because its script may have yet to find its keys. */
 export function conflictsWithClear(scope: LockScope, { database }: ClearScope): boolean {
   if (database === null || isEmptyScope(scope)) return true;
-  const start = toKeyId({ database, key: '' });
-  const end = toKeyId({ database: database + 1, key: '' });
-  const isCleared = (key: KeyId): boolean => key.startsWith(start);
+  const [start, end] = databaseRange(database);
   return (
-    scope.keys.some(isCleared) ||
-    scope.sharedKeys.some(isCleared) ||
+    lockedKeys(scope).some((key) => key.startsWith(start)) ||
     scope.ranges.some(([from, to]) => from < end && start < to)
   );
 }

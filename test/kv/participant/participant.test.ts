@@ -1,7 +1,7 @@
 /** One shard receives transaction steps late, twice and out of order. */
 
 import fc from 'fast-check';
-import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
 import type {
@@ -91,6 +91,28 @@ describe('FLUSHDB of another database', () => {
   ])('beside a lock from %j to %j is %s', async (from, to, outcome) => {
     await driver.send(lockOperation('txn', ['c'], { ranges: [[from, to]] }));
     expect(await flush()).toBe(outcome);
+  });
+
+  it('waits for an intent in the only shard, where a restore point precedes it', async () => {
+    driver = await Driver.open({ descriptor: { range: { first: 0, last: 255 } } });
+    const token = driver.lock('txn', KEYS);
+    expect(await flush()).toBe('OK');
+    await driver.send(prepare(token));
+    expect(await flush()).toBe('blocked');
+    await driver.send(COMMIT);
+    expect(await flush()).toBe('OK');
+  });
+
+  it.each([
+    [['\x01b'], 1],
+    [['\0b', '\x01b'], null],
+  ])('behind a lock on %j, queues the transactions of database %s', async (keys, database) => {
+    const items = keys.map((key) => ({ bucket: bucketOf('b'), key, maxValueBytes: 0 }));
+    await driver.send(lockOperation('txn', [], { items }));
+    const evaluate = vi.spyOn(Evaluator.prototype, 'evaluate');
+    onTestFinished(() => evaluate.mockRestore());
+    await flush();
+    expect(evaluate).toHaveLastReturnedWith(expect.objectContaining({ wants: { database } }));
   });
 
   it('waits for a script that has yet to find its keys', async () => {
