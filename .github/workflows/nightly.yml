@@ -70,6 +70,7 @@ jobs:
           - --seeds 2000 --focus transactions
           - --seeds 2000 --focus swarm
           - --seeds 300 --focus latency
+          - --seeds 500 --focus damage
     steps:
       - uses: actions/checkout@v4
         with:
