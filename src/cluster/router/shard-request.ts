@@ -95,7 +95,7 @@ export class ShardRequest {
   readonly #otherBuckets: readonly number[];
   readonly #parent: Handover | null;
   readonly #done: (response: ShardResponse) => void;
-  /** An idempotent write changes no user-visible outcome, so it never reports `OUTCOME_UNKNOWN`. */
+  /** Repeating an idempotent write is harmless, so it never reports `OUTCOME_UNKNOWN`. */
   readonly #access: 'read' | 'write' | 'idempotent-write';
   readonly #replicas: ReplicaSelector;
   /** The ID that this node has allocated for a write that arrived without one. */
@@ -483,7 +483,7 @@ export class ShardRequest {
     this.run();
   }
 
-  /** Goes to the leader at once. A repeat shows that the routing table is outdated, and waits. */
+  /** Retries on the leader at once. A second `locked` means an outdated routing table, so it backs off. */
   #onLocked(): void {
     if (this.#replicas.switchToLeader()) this.run();
     else this.#retry();

@@ -310,7 +310,7 @@ export class LockingAttempt extends Attempt {
       // Only the first locks are taken in bucket order, so waiting for a later one could deadlock.
       waits: isAcquiring && (this.#isLong || (isContended && startedAt === null)),
       waitingSince,
-      // A long command waits anyway, but only for as long as it has run, which starting over would cost.
+      // A long command also waits for later locks, but at most for as long as a restart would cost.
       maxWaitMs:
         this.#isLong && startedAt !== null
           ? this.deps.routing.clock.monotonic() - startedAt
@@ -383,7 +383,8 @@ export class LockingAttempt extends Attempt {
 
   /** Decides from when the locks on these keys count. Call it after `#recordKey`. */
   #lockStart(items: readonly ReadItem[], stagedCount = 0): LockStart {
-    // Such an attempt relies on blocking readers from its time on, which only its real locks do.
+    // With all locks staged, readers must have been blocked since the attempt's time. A backdated
+    // lock did not block them.
     if (this.#staging === 'all') return 'now';
     // Listed keys may expire, and `#countLocksFromNow` guards against that.
     if (this.#ranges.size > 0) return this.#ranges.coversKeys(items) ? 'range-lock' : 'now';
@@ -391,8 +392,8 @@ export class LockingAttempt extends Attempt {
   }
 
   /**
-   * False for the attempts that may have to outlast the expiry of a key that they have read.
-   * `AttemptClock.validUntil` allows that based on when the locks were really taken.
+   * False if the attempt may have to commit after a key that it has read has expired.
+   * `AttemptClock.validUntil` permits such a commit only if it knows when the locks were really taken.
    */
   get #mayBackdateLocks(): boolean {
     if (!this.#isLong) return this.txn.mode.kind === 'locking' && this.#staging === 'none';

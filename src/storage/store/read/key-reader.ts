@@ -82,7 +82,10 @@ export class KeyReader {
     return stored === undefined ? undefined : this.#cache(ref, stored);
   }
 
-  /** Layer 2 has no values, so it only verifies the record, and the key does not move up to layer 1. */
+  /**
+   * Layer 2 has no values, so this read skips it, and only checks the stored record against its CRC.
+   * The key does not move up to layer 1.
+   */
   #keyRecord(ref: KeyRef, read: ReadRecord): Cached<KeyRecord> {
     const { keys } = this.#shard;
     const cachedKey = keys.peek(ref);
@@ -91,7 +94,7 @@ export class KeyReader {
     assert(!cachedKey?.isDirty, 'the overlay must answer the read of a dirty key');
     const stored = this.#readStored(ref, read);
     if (stored === undefined) return undefined;
-    // FLUSHDB deletes the keys in the overlay at once.
+    // A key in the overlay already reflects FLUSHDB, so only the other keys need this check.
     const record = !cachedKey && stored && this.#isCleared(ref, stored) ? null : stored;
     this.#checkIsCurrent(ref, record, cachedKey ? cachedKey.meta?.crc : keys.cachedCrc(ref));
     // A transaction may access the value of a key that it has opened thousands of times.
