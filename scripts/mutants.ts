@@ -5,11 +5,12 @@
  * `--part K/N` runs the Kth of N consecutive parts of the selection.
  */
 import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { exitWithUsage, parseOptions } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { runMain, type Scope } from './lib/scope.js';
-import { describeDetector, runDetector } from './mutants/detectors.js';
+import { describeDetector, runDetectors } from './mutants/detectors.js';
 import { controlDetectors, type Detector, type Mutant, patchedFiles } from './mutants/mutant.js';
 import { MUTANTS } from './mutants/table.js';
 
@@ -64,12 +65,16 @@ async function check(
   for (const [file, text] of patchedFiles(tree, mutant)) writeFileSync(join(tree, file), text);
 
   const problems: string[] = [];
-  const unique = new Map(mutant.caughtBy.map((detector) => [describeDetector(detector), detector]));
-  for (const [label, detector] of unique) {
-    const { outcome, detail } = await runDetector(tree, detector);
-    const line = `${mutant.name} | ${label} | ${outcome} ${detail}`;
-    console.log(line);
-    if (outcome !== expected) problems.push(line);
+  const unique = [...new Map(mutant.caughtBy.map((it) => [describeDetector(it), it])).values()];
+  // Starting vitest takes longer than most tests. But a test that is meant to fail runs alone, because
+  // it may leave state behind that makes the next one fail too.
+  const batches = expected === 'passed' ? [unique] : unique.map((detector) => [detector]);
+  for (const batch of batches) {
+    for (const { detector, outcome, detail } of await runDetectors(tree, batch)) {
+      const line = `${mutant.name} | ${describeDetector(detector)} | ${outcome} ${detail}`;
+      console.log(line);
+      if (outcome !== expected) problems.push(line);
+    }
   }
   return problems;
 }
@@ -86,14 +91,20 @@ await runMain(async (parent) => {
     caughtBy: controlDetectors(selected),
   };
   const problems: string[] = [];
-  for (const mutant of [...selected, control]) {
-    const expected = mutant === control ? 'passed' : 'caught';
+  const run = async (mutant: Mutant, expected: 'caught' | 'passed'): Promise<void> => {
     try {
       problems.push(...(await parent.nested((scope) => check(scope, mutant, expected))));
     } catch (error) {
       problems.push(`${mutant.name} | ${error}`);
     }
-  }
+  };
+  // A single test mostly uses one core. The workers share the iterator.
+  const queue = selected.values();
+  const work = async (): Promise<void> => {
+    for (const mutant of queue) await run(mutant, 'caught');
+  };
+  await Promise.all(Array.from({ length: availableParallelism() }, work));
+  await run(control, 'passed');
   for (const problem of problems) console.log(`UNEXPECTED: ${problem}`);
   console.log(`${selected.length} mutants, ${problems.length} problems`);
   return problems.length > 0 ? 1 : 0;

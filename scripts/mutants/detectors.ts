@@ -23,6 +23,8 @@ interface Verdict {
   readonly detail: string;
 }
 
+type FileResults = JsonTestResults['testResults'];
+
 const PASSED: Verdict = { outcome: 'passed', detail: '' };
 
 export function describeDetector(detector: Detector): string {
@@ -32,10 +34,23 @@ export function describeDetector(detector: Detector): string {
   return `${detector.file} > ${detector.test}`;
 }
 
-export function runDetector(tree: string, detector: Detector): Promise<Verdict> {
-  if ('seeds' in detector) return runSimulator(tree, detector);
-  if ('script' in detector) return runTest(tree, { file: RAFT_SCRIPTS, test: detector.script });
-  return runTest(tree, detector);
+const asTest = (detector: Exclude<Detector, SimulatorDetector>): TestDetector =>
+  'script' in detector ? { file: RAFT_SCRIPTS, test: detector.script } : detector;
+
+/** Runs `detectors` in `tree`. The tests among them share one run of vitest. */
+export async function runDetectors(
+  tree: string,
+  detectors: readonly Detector[],
+): Promise<(Verdict & { readonly detector: Detector })[]> {
+  const tests = detectors.flatMap((detector) => ('seeds' in detector ? [] : asTest(detector)));
+  const files = tests.length === 0 ? [] : await runTests(tree, tests);
+  const results = [];
+  for (const detector of detectors) {
+    const verdict =
+      'seeds' in detector ? await runSimulator(tree, detector) : judgeTest(files, asTest(detector));
+    results.push({ detector, ...verdict });
+  }
+  return results;
 }
 
 function classifyFailure(message: string): Verdict {
@@ -45,14 +60,15 @@ function classifyFailure(message: string): Verdict {
   return { outcome, detail: summary.slice(0, 200) };
 }
 
-async function runVitest(tree: string, { file, test }: TestDetector) {
+async function runVitest(tree: string, tests: readonly TestDetector[]): Promise<FileResults> {
+  const files = [...new Set(tests.map(({ file }) => file))];
   const reportPath = join(tree, 'report.json');
   rmSync(reportPath, { force: true });
   const args = [
     'run',
-    file,
+    ...files,
     '-t',
-    escapeRegExp(test),
+    tests.map(({ test }) => escapeRegExp(test)).join('|'),
     '--reporter=json',
     '--outputFile',
     reportPath,
@@ -61,20 +77,26 @@ async function runVitest(tree: string, { file, test }: TestDetector) {
     cwd: tree,
     reject: false,
   });
-  if (!existsSync(reportPath)) throw new Error(`vitest wrote no report for ${file}:\n${stderr}`);
+  if (!existsSync(reportPath)) throw new Error(`vitest wrote no report for ${files}:\n${stderr}`);
   const report: JsonTestResults = JSON.parse(readFileSync(reportPath, 'utf8'));
   return report.testResults;
 }
 
-async function runTest(tree: string, detector: TestDetector): Promise<Verdict> {
-  if (/^test\/(integration|load)\//.test(detector.file)) {
+async function runTests(tree: string, tests: readonly TestDetector[]): Promise<FileResults> {
+  if (tests.some(({ file }) => /^test\/(integration|load)\//.test(file))) {
     // Patched code does not have to type-check.
     await execa({ cwd: tree })`npm run build -- --if-stale --skip-type-check`;
   }
-  let files = await runVitest(tree, detector);
+  const files = await runVitest(tree, tests);
   // On a busy machine the vitest worker may fail to start in time.
-  if (files.length === 0) files = await runVitest(tree, detector);
-  const tests = files.flatMap(({ assertionResults }) => assertionResults);
+  return files.length === 0 ? runVitest(tree, tests) : files;
+}
+
+function judgeTest(results: FileResults, { file, test }: TestDetector): Verdict {
+  const files = results.filter(({ name }) => name.includes(file));
+  const tests = files
+    .flatMap(({ assertionResults }) => assertionResults)
+    .filter(({ fullName }) => fullName.includes(test));
   const failed = tests.find(({ status }) => status === 'failed');
   if (failed !== undefined) return classifyFailure(failed.failureMessages?.[0] ?? '');
   if (tests.some(({ status }) => status === 'passed')) return PASSED;
