@@ -8,7 +8,7 @@ import { hasLostFrames, isStaleCopy } from '../../cluster/membership/peer-valida
 import { replaceFile } from '../../common/atomic-file.js';
 import { acquireLock } from '../../common/lockfile.js';
 import { silentLogger } from '../../common/logging/logger.js';
-import { loadOptions } from '../../config/load.js';
+import { OptionsBuilder } from '../../config/load.js';
 import { defaultOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import { type Environment, systemEnvironment } from '../../node/environment.js';
 import { FailureSignal, toNodeError } from '../../node/errors.js';
@@ -36,7 +36,10 @@ async function lockSystemDir(dir: string): Promise<LockedDir> {
   const identity = await readIdentity(dir);
   if (identity === null)
     throw new RkvError('USAGE', `${dir} is not a node data directory: it has no node.json`);
-  const { allowStockLeveldb } = (await loadOptions({ env: process.env })).options;
+  // The environment's other options are for `rkv serve`, and may be invalid without its flags.
+  const builder = new OptionsBuilder();
+  builder.applyEnv(process.env, ['allowStockLeveldb']);
+  const { allowStockLeveldb } = builder.build();
   const boots = await readPeerBoots(dir);
   const result = await acquireLock(join(dir, 'LOCK'));
   if (result.kind === 'in-use') {

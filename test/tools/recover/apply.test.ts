@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { MIN_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import { openDataDir } from '../../../src/cluster/membership/data-dir.js';
 import {
@@ -102,6 +102,16 @@ const metadataOf = (node: number) =>
     await replay.run();
     return replay.metadata;
   });
+
+it('ignores the listeners that a container image sets in the environment', async () => {
+  await bootstrap([1], 3);
+  // A node refuses this address without the flags for TLS and for its advertised address.
+  vi.stubEnv('RKV_LISTEN_GRPC', '0.0.0.0:7410');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const plan = await planRecovery([nodeDir(1)]);
+  await applyPlan(plan);
+  expect(plan.lost.map(({ node }) => node)).toEqual([2, 3]);
+});
 
 it('is idempotent, and rejects a plan if a node has restarted or the data has changed', async () => {
   await bootstrap([1], 3);
