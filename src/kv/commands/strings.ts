@@ -1,11 +1,11 @@
 /** String commands. */
 
-import { xxh3 } from '@node-rs/xxhash';
 import { MAX_PATCHED_STRING_BYTES } from '../../api/limits.js';
 import { bulk, mapReply, OK, type Reply } from '../../api/reply.js';
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { formatInteger, INT64_MIN, parseInteger, parseSafeInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/time.js';
+import { xxh3Hash64 } from '../../common/xxhash.js';
 import { LONG_DOUBLE_ZERO } from '../encodings/long-double.js';
 import { mapToReplies } from '../handler/bulk.js';
 import {
@@ -50,7 +50,7 @@ const HASHED_BYTES_PER_STEP = 4;
 /** Returns the XXH3 hash of a string key in hexadecimal. */
 function digest(txn: Txn, key: Key): string {
   txn.charge(key.size / HASHED_BYTES_PER_STEP);
-  return xxh3.xxh64(key.value()).toString(16).padStart(DIGEST_DIGITS, '0');
+  return xxh3Hash64(key.value()).toString(16).padStart(DIGEST_DIGITS, '0');
 }
 
 /** Evaluates NX, XX, IFREV or one of `COMPARISONS`. A missing key equals no value. */
