@@ -39,9 +39,24 @@ jobs:
             protoc-gen-go-grpc g++ pkg-config libgrpc++-dev libprotobuf-dev
           micromamba create -y -q -p "$RUNNER_TEMP/kubelet" -c conda-forge coredns kubernetes-node
           echo "$RUNNER_TEMP/kubelet/bin" >> "$GITHUB_PATH"
+      - uses: actions/setup-go@v5
+        if: matrix.script == 'test:nightly'
+        with:
+          go-version: stable
+          cache: false
+      - name: Build the go-redis driver of the client matrix
+        if: matrix.script == 'test:nightly'
+        working-directory: ${{ runner.temp }}
+        run: |
+          cp "$GITHUB_WORKSPACE/test/integration/client-matrix/driver.go" .
+          go mod init driver
+          go get github.com/redis/go-redis/v9@v9.17.2
+          go build -o go-redis-driver driver.go
       - name: Let the tests that switch to another user reach the checkout
         run: chmod o+x "$HOME"
-      - run: sudo env "PATH=$PATH" FAIL_ON_SKIP=1 .ci/run npm run ${{ matrix.script }}
+      - run: >-
+          sudo env "PATH=$PATH" FAIL_ON_SKIP=1 "GO_REDIS_DRIVER=$RUNNER_TEMP/go-redis-driver"
+          .ci/run npm run ${{ matrix.script }}
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:
