@@ -7,6 +7,7 @@ import { IMPORT_BACKUP_ID } from '../../src/api/backup.js';
 import { readCheckpoint } from '../../src/tools/migrate/checkpoint.js';
 import { abortImport, cutOver } from '../../src/tools/migrate/cutover.js';
 import { Follower } from '../../src/tools/migrate/follow.js';
+import { ImportSession } from '../../src/tools/migrate/import-session.js';
 import { parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
 import { REDIS_SERVER } from '../redis/differential/server.js';
 import {
@@ -118,9 +119,14 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
   it('and the importer during the check keeps the new snapshot, except an unsupported key', async () => {
     const { redis, from, stop } = await fallBehind();
     await redis.sadd('wide', Buffer.alloc(9 * 2 ** 20));
+    // The check begins once the checkpoint names the new snapshot as a candidate.
     const died = new Promise<void>((resolve) => {
-      const spy = vi.spyOn(rkv.client.admin, 'status').mockImplementation(() => {
-        spy.mockRestore();
+      const { commit } = ImportSession.prototype;
+      const spy = vi.spyOn(ImportSession.prototype, 'commit');
+      rkv.cleanups.push(() => spy.mockRestore());
+      spy.mockImplementation(async function (this: ImportSession, update, commands) {
+        await commit.call(this, update, commands);
+        if (update.candidate === undefined) return;
         resolve();
         return hang();
       });
