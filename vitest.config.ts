@@ -1,12 +1,13 @@
 /**
  * Test tiers:
  * - `npm test` runs `unit` and `smoke`, and needs nothing beyond `npm ci`.
- * - `npm run test:integration` runs `slow`, `simulation`, `seeds`, `integration` and `load`.
- * - `npm run test:nightly` runs `nightly`.
+ * - `npm run test:integration` runs `slow`, `simulation`, `seeds`, `integration` and `load`, without
+ *   the tests that have the tag `nightly`.
+ * - `npm run test:nightly` runs the tests that have that tag.
  * - `npm run test:long` uses vitest.long.config.ts.
  *
- * `npx vitest run PATH` runs any file of the first three tiers. Tests that start real nodes run
- * dist/, so build first.
+ * `npx vitest run PATH` runs a file of the first three tiers, with all its tests. Tests that start
+ * real nodes run dist/, so build first.
  */
 import { defineConfig } from 'vitest/config';
 
@@ -50,19 +51,14 @@ const INTEGRATION = [
   'test/redis/commands/hashes.test.ts',
 ];
 const LOAD = ['test/load/**/*.test.ts'];
+
 /**
- * Stress tests, and tests at extreme sizes, of features that also have an end-to-end test above. No mutant
- * and no entry of docs/internals/safety-bugs.md may depend on them, and tests of durability and
+ * Stress tests, tests at extreme sizes, and further variants of a test that runs before a merge. Every
+ * feature keeps an end-to-end test without this tag. No mutant and no entry of
+ * docs/internals/safety-bugs.md may depend on a tagged test, and tests of durability and
  * linearizability do not belong here.
  */
-const NIGHTLY = [
-  'test/integration/client-matrix.test.ts',
-  // These are here only for their duration, until `.ci/run` has room for them again.
-  'test/integration/{backup-pipelines,balance,examples,json-transfer,online-restore}.test.ts',
-  'test/integration/{follow-recovery,interrupted-commands}.test.ts',
-  'test/integration/{large-values,largest-elements,login-storm}.test.ts',
-  'test/load/{hostile-clients,long-commands,memory-pressure}.test.ts',
-];
+const NIGHTLY = { name: 'nightly', description: 'Runs every night, and not before a merge.' };
 
 /** Simulations allocate many short-lived objects, and keep both cores busy. These flags save 16%. */
 const SIMULATION_V8_FLAGS = [
@@ -96,16 +92,16 @@ const PROJECTS = [
     execArgv: SIMULATION_V8_FLAGS,
   },
   { name: 'seeds', include: SEEDS },
-  { name: 'integration', include: INTEGRATION, exclude: [...SMOKE, ...NIGHTLY] },
+  { name: 'integration', include: INTEGRATION, exclude: SMOKE },
   // These saturate the machine, so they run one at a time.
-  { name: 'load', include: LOAD, exclude: NIGHTLY, maxWorkers: 1 },
-  { name: 'nightly', include: NIGHTLY, maxWorkers: 1 },
+  { name: 'load', include: LOAD, maxWorkers: 1 },
 ];
 
 export default defineConfig({
   test: {
     reporters: ['default', './test/support/failure-reporter.ts'],
     setupFiles: ['test/support/property-seed.ts'],
+    tags: [NIGHTLY],
     pool: 'forks',
     maxWorkers: 2,
     // Tests leave no global state behind, so each worker loads shared modules only once.

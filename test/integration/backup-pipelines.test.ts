@@ -1,4 +1,8 @@
-/** Runs the pipelines of docs/guide/backup.md as a backup-only user. The tests build on each other. */
+/**
+ * Runs the pipelines of docs/guide/backup.md as a backup-only user. The tests build on each other.
+ *
+ * @module-tag nightly
+ */
 import { randomBytes } from 'node:crypto';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

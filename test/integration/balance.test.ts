@@ -1,4 +1,8 @@
-/** Automatic balancing on real processes. */
+/**
+ * Automatic balancing on real processes.
+ *
+ * @module-tag nightly
+ */
 import { writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';

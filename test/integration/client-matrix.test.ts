@@ -5,6 +5,8 @@
  * A driver takes a mode and ports as arguments, keeps one client, and answers each input line with
  * one line. `write KEY…` sets each key to its name and prints OK. `read KEY…` prints the values. A
  * failure prints the error. Outside cluster mode, they use MULTI and MGET in database 1.
+ *
+ * @module-tag nightly
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

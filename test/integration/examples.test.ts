@@ -1,4 +1,8 @@
-/** Runs the examples as their headers describe. */
+/**
+ * Runs the examples as their headers describe.
+ *
+ * @module-tag nightly
+ */
 import { execFile, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';

@@ -1,4 +1,8 @@
-/** Interrupts a migration in each phase, follows the advice that is printed, and checks the data. */
+/**
+ * Interrupts a migration in each phase, follows the advice that is printed, and checks the data.
+ *
+ * @module-tag nightly
+ */
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

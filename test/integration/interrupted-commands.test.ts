@@ -1,6 +1,8 @@
 /**
  * Cuts `node drain`, `remove` and `replace` off from the cluster after each of their calls, and follows
  * their advice. test/sim/scenarios/resize.test.ts does the same for `node resize`.
+ *
+ * @module-tag nightly
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

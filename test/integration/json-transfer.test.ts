@@ -1,4 +1,8 @@
-/** JSON documents in the CLI, and between clusters. One rkv stands in for a Redis with the JSON module. */
+/**
+ * JSON documents in the CLI, and between clusters. One rkv stands in for a Redis with the JSON module.
+ *
+ * @module-tag nightly
+ */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../src/api/limits.js';
 import { type Client, connect } from '../../src/index.js';

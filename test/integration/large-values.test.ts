@@ -1,4 +1,8 @@
-/** Collections and strings at real size, on three nodes. The tests build on each other. */
+/**
+ * Collections and strings at real size, on three nodes. The tests build on each other.
+ *
+ * @module-tag nightly
+ */
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { compareReplicas } from '../../src/tools/chaos/checks.js';

@@ -1,4 +1,8 @@
-/** The largest element of every type survives every way into and out of a cluster. Redis is the reference. */
+/**
+ * The largest element of every type survives every way into and out of a cluster. Redis is the reference.
+ *
+ * @module-tag nightly
+ */
 import { randomBytes } from 'node:crypto';
 import type { Redis } from 'ioredis';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,8 @@
-/** Many users log in at once from one address, which they share with a guesser. */
+/**
+ * Many users log in at once from one address, which they share with a guesser.
+ *
+ * @module-tag nightly
+ */
 import { createConnection } from 'node:net';
 import { expect, it } from 'vitest';
 import { ALL_GRANTS } from '../../src/api/users.js';

@@ -1,4 +1,8 @@
-/** Undoes a FLUSHALL at full size, while clients write on every node and the CLI and a node are killed. */
+/**
+ * Undoes a FLUSHALL at full size, while clients write on every node and the CLI and a node are killed.
+ *
+ * @module-tag nightly
+ */
 import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { Redis } from 'ioredis';

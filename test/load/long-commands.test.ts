@@ -1,4 +1,8 @@
-/** Commands at sizes that need a worker thread and many chunks, on three nodes and four shards. */
+/**
+ * Commands at sizes that need a worker thread and many chunks, on three nodes and four shards.
+ *
+ * @module-tag nightly
+ */
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';

@@ -1,4 +1,8 @@
-/** The quicker scenarios. The long tier runs all of them, in two sizes of container. */
+/**
+ * The quicker scenarios. The long tier runs all of them, in two sizes of container.
+ *
+ * @module-tag nightly
+ */
 import { describe } from 'vitest';
 import { testUnderPressure } from './pressure/suite.js';
 
