@@ -74,7 +74,9 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
       .toEqual({ open: 0, following: 0, lag: 0 });
   });
 
-  it('allows a rolling restart, and reports an importer that has died', async () => {
+  it('allows a rolling restart, and reports an importer that has died', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, from } = await rkv.startRedis();
     const importer = await rkv.startFollowing(from);
     const { name, nodes } = rkv.cluster;

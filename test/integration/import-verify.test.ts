@@ -210,9 +210,9 @@ describe.skipIf(!HAS_SERVERS)('while following', () => {
       ...args,
     );
 
-  it.each(['6.2', '8.8'])(
-    'tells differences from the writes of a busy Redis %s',
-    async (version) => {
+  for (const version of ['6.2', '8.8']) {
+    const tags = version === '6.2' ? ['nightly'] : [];
+    it(`tells differences from the writes of a busy Redis ${version}`, { tags }, async () => {
       const { redis, url } = await startRedis(version);
       await run(redis, STREAM, 'quiet');
       await run(
@@ -268,10 +268,10 @@ describe.skipIf(!HAS_SERVERS)('while following', () => {
         code: 5,
         stderr: expect.stringContaining('did not catch up'),
       });
-    },
-  );
+    });
+  }
 
-  it('compares every master of a Redis Cluster', async () => {
+  it('compares every master of a Redis Cluster', { tags: ['nightly'] }, async () => {
     const busPorts = [await freePort(), await freePort()];
     const start = (i: number) =>
       startRedis('8.8', '--cluster-enabled', 'yes', '--cluster-port', `${busPorts[i]}`);

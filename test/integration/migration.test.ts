@@ -176,7 +176,17 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await contents(target)).toEqual(expected);
   });
 
-  it('copies strings that exceed one request, and they survive an export and import', async () => {
+  it('copies a string that exceeds the size of a value', async () => {
+    const { redis, url } = await startRedis();
+    await redis.set('sparse', 'start', 'EX', 9999);
+    await redis.setrange('sparse', 9 * MIB, 'end');
+    expect(await rkv(['import', '--from', url])).toMatchObject(succeeded('imported 1 key'));
+    expect(await contents(target)).toEqual(await contents(redis));
+  });
+
+  it('copies strings that exceed one request, and they survive an export and import', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, url } = await startRedis();
     await redis.set('dense', randomBytes(12 * MIB), 'EX', 9999);
     await redis.setrange('sparse', 50 * MIB - 1, 'ab');
@@ -240,7 +250,9 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await target.mget('b', 'a')).toEqual(['1', '2']);
   });
 
-  it('handles extra databases, oversized values and disabled commands', async () => {
+  it('handles extra databases, oversized values and disabled commands', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, url } = await startRedis(
       '--databases',
       '32',

@@ -175,16 +175,17 @@ async function copyPayloads(from: Redis, to: Redis, keys: Buffer[]): Promise<voi
   }
 }
 
-for (const [program, target, hasFieldExpiry] of [
-  ['redis-server-6.2', 'redis-6.2', false],
-  ['redis-server', null, false],
-  ['redis-server-7.4', null, true],
-  ['redis-server-8.8', null, true],
-  ['valkey-server-9', 'valkey-9', true],
+for (const [program, target, hasFieldExpiry, tags] of [
+  ['redis-server-6.2', 'redis-6.2', false, []],
+  ['redis-server', null, false, ['nightly']],
+  ['redis-server-7.4', null, true, ['nightly']],
+  ['redis-server-8.8', null, true, []],
+  ['valkey-server-9', 'valkey-9', true, []],
 ] as const) {
   const features = { hasFieldExpiry, hasCounters: target !== 'redis-6.2' };
   it.skipIf(!canRun(program, ['--version']))(
     `exchanges files and payloads with ${program}`,
+    { tags: [...tags] },
     async () => {
       const { redis, file } = await start(program, `${program}.rdb`);
       await fill(redis, features);
@@ -229,32 +230,36 @@ it.skipIf(!canRun('redis-server-8.8', ['--version'])).each([1, 4, 5])(
   },
 );
 
-it.skipIf(!REDIS_SERVER)('copies strings that exceed the size of a value', async () => {
-  const digests = (redis: Redis) =>
-    Promise.all(
-      ['random', 'compressed'].map(async (key) => {
-        const hash = createHash('sha1');
-        for (let at = 0; at < 20 * MIB; at += 4 * MIB)
-          hash.update(await redis.getrangeBuffer(key, at, at + 4 * MIB - 1));
-        return hash.digest('hex');
-      }),
+it.skipIf(!REDIS_SERVER)(
+  'copies strings that exceed the size of a value',
+  { tags: ['nightly'] },
+  async () => {
+    const digests = (redis: Redis) =>
+      Promise.all(
+        ['random', 'compressed'].map(async (key) => {
+          const hash = createHash('sha1');
+          for (let at = 0; at < 20 * MIB; at += 4 * MIB)
+            hash.update(await redis.getrangeBuffer(key, at, at + 4 * MIB - 1));
+          return hash.digest('hex');
+        }),
+      );
+    const { redis, file } = await start('redis-server', 'long.rdb');
+    await redis.mset(
+      'random',
+      randomBytes(17 * MIB),
+      'compressed',
+      Buffer.alloc(9 * MIB, randomBytes(5000)),
     );
-  const { redis, file } = await start('redis-server', 'long.rdb');
-  await redis.mset(
-    'random',
-    randomBytes(17 * MIB),
-    'compressed',
-    Buffer.alloc(9 * MIB, randomBytes(5000)),
-  );
-  const expected = await digests(redis);
-  await redis.save();
-  expect(await rkv(['import', file])).toMatchObject(OK);
-  expect(await digests(ours)).toEqual(expected);
-  await ours.flushall();
-  await copyPayloads(redis, ours, await redis.keysBuffer('*'));
-  expect(await rkv(['export', sandbox.path('long-copy.rdb')])).toMatchObject(OK);
-  expect(await digests((await start('redis-server', 'long-copy.rdb')).redis)).toEqual(expected);
-});
+    const expected = await digests(redis);
+    await redis.save();
+    expect(await rkv(['import', file])).toMatchObject(OK);
+    expect(await digests(ours)).toEqual(expected);
+    await ours.flushall();
+    await copyPayloads(redis, ours, await redis.keysBuffer('*'));
+    expect(await rkv(['export', sandbox.path('long-copy.rdb')])).toMatchObject(OK);
+    expect(await digests((await start('redis-server', 'long-copy.rdb')).redis)).toEqual(expected);
+  },
+);
 
 it.skipIf(!REDIS_SERVER)('exchanges function libraries in files', async () => {
   const library = (name: string, result = name) =>
