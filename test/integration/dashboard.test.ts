@@ -50,7 +50,8 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
     browser = await chromium.launch({
       executablePath,
-      args: ['--host-resolver-rules=MAP proxy.test 127.0.0.1'],
+      // Without a GPU, Chromium would emulate one, which costs more than drawing in software.
+      args: ['--disable-gpu', '--host-resolver-rules=MAP proxy.test 127.0.0.1'],
     });
     page = await browser.newPage({ colorScheme: 'dark' });
     page.setDefaultTimeout(WAIT.timeout);
@@ -104,7 +105,9 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     }
   });
 
-  it('shows the age of the last restorable point while the cluster is archived', async () => {
+  it('shows the age of the last restorable point while the cluster is archived', {
+    tags: ['nightly'],
+  }, async () => {
     const stat = region('Last restorable point');
     const follow = ['backup', 'create', 'archive', '--follow', '--cluster', cluster.name];
     const archiver = sandbox.start(follow);
@@ -281,20 +284,23 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     });
 
     // Browsers send Fetch Metadata over plain HTTP only to loopback names.
-    it.each(['localhost', 'proxy.test'])('watches and deletes a key on %s', async (host) => {
-      const key = 'proxied//../key';
-      await redis.set(key, 'before');
-      const tab = await browser.newPage();
-      onTestFinished(() => tab.close());
-      await tab.goto(`http://${host}:${port + 1}/rkv/#/keys`);
-      await tab.getByLabel('Key prefix').fill('proxied');
-      await tab.getByText(key).click();
-      await redis.set(key, 'after the change');
-      await tab.getByText('after the change').waitFor();
-      await tab.getByRole('button', { name: 'Delete', exact: true }).click();
-      await tab.getByRole('button', { name: 'Delete key', exact: true }).click();
-      await expect.poll(() => redis.exists(key), WAIT).toBe(0);
-    });
+    for (const host of ['localhost', 'proxy.test']) {
+      const tags = host === 'localhost' ? ['nightly'] : [];
+      it(`watches and deletes a key on ${host}`, { tags }, async () => {
+        const key = 'proxied//../key';
+        await redis.set(key, 'before');
+        const tab = await browser.newPage();
+        onTestFinished(() => tab.close());
+        await tab.goto(`http://${host}:${port + 1}/rkv/#/keys`);
+        await tab.getByLabel('Key prefix').fill('proxied');
+        await tab.getByText(key).click();
+        await redis.set(key, 'after the change');
+        await tab.getByText('after the change').waitFor();
+        await tab.getByRole('button', { name: 'Delete', exact: true }).click();
+        await tab.getByRole('button', { name: 'Delete key', exact: true }).click();
+        await expect.poll(() => redis.exists(key), WAIT).toBe(0);
+      });
+    }
   });
 
   it('transfers leadership', async () => {
