@@ -115,7 +115,7 @@ describe('with a running cluster', () => {
   const rkv = (args: readonly string[], input?: Uint8Array): Promise<RunResult> =>
     sandbox.rkv([...args, '--cluster', cluster.name], input === undefined ? {} : { input });
   beforeAll(async () => {
-    cluster = await sandbox.up();
+    cluster = await sandbox.up(['-n', '1']);
   });
 
   it('exits 7 for the data directory of another node or cluster', async () => {
@@ -144,19 +144,20 @@ describe('with a running cluster', () => {
     expect((await rkv(['get', 'over'])).code).toBe(1);
   });
 
-  it('forwards and replicates a value of the maximum size', async () => {
+  it('forwards and replicates a value of the maximum size', { tags: ['nightly'] }, async () => {
+    const replicated = await sandbox.up();
     const value = Buffer.alloc(MAX_VALUE_BYTES);
     for (let i = 0; i < value.length; i += 4) value.writeUInt32LE((i * 2654435761) % 2 ** 32, i);
-    const watcher = await connect({ endpoints: grpcEndpoints(cluster), timeoutMs: 20_000 });
+    const watcher = await connect({ endpoints: grpcEndpoints(replicated), timeoutMs: 20_000 });
     try {
       const shard = watcher.shardOf('huge');
       const { shards } = await watcher.admin.status();
       const leader = shards.find(({ id }) => id === shard)?.leader;
-      const other = cluster.nodes.find(({ id }) => id !== leader)?.addresses.grpc ?? '';
+      const other = replicated.nodes.find(({ id }) => id !== leader)?.addresses.grpc ?? '';
       const through = ['--endpoints', other, '--timeout', '20s'];
       const set = await sandbox.rkv(['set', 'huge', '-', ...through], { input: value });
       expect(set.stdout, set.stderr).toBe('OK\n');
-      for (const { addresses } of cluster.nodes) {
+      for (const { addresses } of replicated.nodes) {
         const one = await connect({ endpoints: [addresses.grpc ?? ''], timeoutMs: 20_000 });
         const got = await one
           .get('huge', { read: { kind: 'follower' } })

@@ -34,7 +34,7 @@ describe('large requests', () => {
     expect(json).toMatchObject({ code: 'LIMIT', detail: expect.stringContaining('32 fields') });
   });
 
-  it('runs the largest transaction, and streams its results', async () => {
+  it('runs the largest transaction, and streams its results', { tags: ['nightly'] }, async () => {
     const success = Array.from({ length: 10_000 }, (_, i) => ({
       op: 'put',
       key: `{t}${i}`,
@@ -144,7 +144,7 @@ describe('with users', () => {
   });
 });
 
-describe('a burst of new connections', () => {
+describe('a burst of new connections', { tags: ['nightly'] }, () => {
   const node = useNode();
 
   it('accepts uploads that arrive while their login is being checked', async () => {

@@ -35,6 +35,7 @@ const hasKubernetes = canRun('sh', [
 
 it.skipIf(!hasKubernetes || !canCreateHosts())(
   'is accepted by a Kubernetes API server as a restricted workload',
+  { tags: ['nightly'] },
   async () => {
     const network = new Network();
     onTestFinished(() => network.close());
