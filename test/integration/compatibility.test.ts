@@ -105,39 +105,57 @@ const byKey = (events: readonly string[]): string[] =>
 
 const RELEASES = readdirSync(FIXTURES).filter((name) => !name.startsWith('archive-'));
 
+const nightlyUnless = (runsBeforeMerge: boolean) => ({ tags: runsBeforeMerge ? [] : ['nightly'] });
+
 describe.each(RELEASES)('written by %s', (release) => {
   const expected = expectedOf(release);
+  // Before a merge, every test runs for the earlier releases that can be upgraded directly.
+  const isUpgradable = release !== FIRST_CANDIDATE && !(release in RETIRED);
+  const variant = nightlyUnless(isUpgradable && release !== RELEASE);
 
   if (release !== FIRST_CANDIDATE)
-    it('a data directory starts, and a watch token resumes', async () => {
-      const node = await serve(unpackSupported(release), expected.stoppedAt + 10_000);
-      await expectContents(node, expected);
-      const client = await adminClient(node);
-      expect((await client.admin.status()).shards).toHaveLength(3);
-      expect(await hasLeasesOff(client)).toBe(release === '1.0.0-rc.2');
-      for (const p of PHASES)
-        expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
+    it(
+      'a data directory starts, and a watch token resumes',
+      nightlyUnless(isUpgradable),
+      async () => {
+        const node = await serve(unpackSupported(release), expected.stoppedAt + 10_000);
+        await expectContents(node, expected);
+        const client = await adminClient(node);
+        expect((await client.admin.status()).shards).toHaveLength(3);
+        expect(await hasLeasesOff(client)).toBe(release === '1.0.0-rc.2');
+        for (const p of PHASES)
+          expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
 
-      await client.set(`${WATCHED_PREFIX}a`, 'new');
-      const wanted = [...expected.events, `put ${WATCHED_PREFIX}a new`];
-      const events: string[] = [];
-      const resumeToken = expected.watchToken;
-      for await (const event of client.watch({ prefix: WATCHED_PREFIX, resumeToken })) {
-        if (event.type !== 'flush') events.push(`${event.type} ${event.key} ${event.value}`);
-        if (events.length === wanted.length) break;
-      }
-      expect(byKey(events)).toEqual(byKey(wanted));
-    });
+        await client.set(`${WATCHED_PREFIX}a`, 'new');
+        const wanted = [...expected.events, `put ${WATCHED_PREFIX}a new`];
+        const events: string[] = [];
+        const resumeToken = expected.watchToken;
+        for await (const event of client.watch({ prefix: WATCHED_PREFIX, resumeToken })) {
+          if (event.type !== 'flush') events.push(`${event.type} ${event.key} ${event.value}`);
+          if (events.length === wanted.length) break;
+        }
+        expect(byKey(events)).toEqual(byKey(wanted));
+      },
+    );
 
-  it.each(['a file', 'stdin'])('a backup is restored from %s', async (from) => {
+  async function expectRestoredFrom(from: 'a file' | 'stdin'): Promise<void> {
     const node = await serve(sandbox.path('empty'));
     const file = join(FIXTURES, release, 'backup.rkvb');
     const [name, input] = from === 'stdin' ? ['-', readFileSync(file)] : [file, ''];
     await sandbox.json(['backup', 'restore', name, '--endpoints', node.grpc], { input });
     await expectContents(node, expected);
-  });
+  }
 
-  it('a backup undoes a FLUSHALL in a serving cluster', async () => {
+  // The first candidate's backup has the oldest format.
+  it(
+    'a backup is restored from a file',
+    nightlyUnless(isUpgradable || release === FIRST_CANDIDATE),
+    () => expectRestoredFrom('a file'),
+  );
+
+  it('a backup is restored from stdin', variant, () => expectRestoredFrom('stdin'));
+
+  it('a backup undoes a FLUSHALL in a serving cluster', variant, async () => {
     const node = await serve(sandbox.path('empty'));
     const restore = [
       'backup',
