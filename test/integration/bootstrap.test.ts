@@ -1,14 +1,15 @@
 /** Manually bootstrapped nodes that restart with wiped or restored data directories. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { cp, readFile, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { cp, rm } from 'node:fs/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { GRPC_ONLY, isAlive, kill, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, useSandbox } from './support.js';
 
 const sandbox = useSandbox('each');
 let peers: readonly string[];
 beforeEach(async () => {
+  // With the pool size set, the child is the node itself instead of a wrapper.
+  sandbox.env.UV_THREADPOOL_SIZE = '16';
   peers = (await sandbox.reservePorts(3)).map((ports) => `127.0.0.1:${ports.peer}`);
 });
 
@@ -22,7 +23,6 @@ function serve(id: number): ChildProcess {
 }
 
 interface Node {
-  readonly id: number;
   readonly child: ChildProcess;
   readonly endpoint: string;
 }
@@ -35,17 +35,14 @@ async function startNode(id: number): Promise<Node> {
     });
     child.once('exit', (code) => reject(new Error(`node ${id} exited ${code}`)));
   });
-  return { id, child, endpoint };
+  return { child, endpoint };
 }
 
-/** Signals the PID in the lock file, since the child may be only the respawn wrapper. */
 async function stopNodes(signal: NodeJS.Signals, ...nodes: readonly Node[]): Promise<void> {
-  const ends = nodes.map(async ({ id, child }) => {
-    const { pid } = JSON.parse(await readFile(join(dirOf(id), 'LOCK'), 'utf8'));
+  const ends = nodes.map(({ child }) => {
     const exit = once(child, 'exit');
-    kill(pid, signal);
-    await exit;
-    await waitFor(`the end of node ${id}`, () => !isAlive(pid));
+    child.kill(signal);
+    return exit;
   });
   await Promise.all(ends);
 }
@@ -69,7 +66,7 @@ async function killWhileWaiting(id: number): Promise<void> {
   for await (const bytes of child.stderr ?? []) {
     if (String(bytes).includes('waiting for the other bootstrap nodes')) break;
   }
-  await stopNodes('SIGKILL', { id, child, endpoint: '' });
+  await stopNodes('SIGKILL', { child, endpoint: '' });
 }
 
 async function write(key: string, { endpoint }: Node): Promise<void> {

@@ -1,18 +1,14 @@
 /** Data directory ownership checks and graceful shutdown. */
 import { rm } from 'node:fs/promises';
-import { beforeAll, describe, expect, it } from 'vitest';
-import { GRPC_ONLY, type LocalCluster, useSandbox } from './support.js';
+import { describe, expect, it } from 'vitest';
+import { GRPC_ONLY, useSandbox } from './support.js';
 import { connectToCluster } from './writers.js';
 
-const sandbox = useSandbox('all');
+const sandbox = useSandbox('each');
 
 describe('a data directory', () => {
-  let cluster: LocalCluster;
-  beforeAll(async () => {
-    cluster = await sandbox.up();
-  });
-
   it('that is in use or belongs to another node causes exit 7', async () => {
+    const cluster = await sandbox.up(['-n', '1']);
     const dir = `${cluster.dir}/node-1`;
     const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
     const second = await sandbox.rkv(['serve', '--data-dir', dir, ...ports]);
@@ -22,10 +18,12 @@ describe('a data directory', () => {
     const other = await sandbox.rkv(['serve', '--data-dir', dir, '--node-id', '9', ...ports]);
     expect(other.code).toBe(7);
     expect(other.stderr).toContain('belongs to');
-    await sandbox.rkv(['cluster', 'restart', '1', '--name', cluster.name]);
   });
 
-  it('that was wiped is rejected by its peers, which keep serving', async () => {
+  it('that was wiped is rejected by its peers, which keep serving', {
+    tags: ['nightly'],
+  }, async () => {
+    const cluster = await sandbox.up();
     const name = ['--name', cluster.name];
     const client = await connectToCluster(cluster);
     try {

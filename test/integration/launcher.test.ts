@@ -24,10 +24,10 @@ const sandbox = useSandbox('each');
 
 describe('cluster up', () => {
   it('is idempotent, rejects a different size, and keeps data across a shutdown', async () => {
-    const cluster = await sandbox.up();
+    const cluster = await sandbox.up(['-n', '1']);
     const name = ['--name', cluster.name];
     const at = ['--cluster', cluster.name];
-    const again = await sandbox.rkv(['cluster', 'up', '-n', '3', '-d', ...name]);
+    const again = await sandbox.rkv(['cluster', 'up', '-n', '1', '-d', ...name]);
     expect(again.code).toBe(0);
     const other = await sandbox.rkv(['cluster', 'up', '-n', '5', '-d', ...name]);
     expect(other.code).toBe(7);
@@ -72,14 +72,16 @@ describe('cluster up', () => {
   });
 
   it('kill -9 of the supervisor takes the nodes with it', async () => {
-    const cluster = await sandbox.up();
+    const cluster = await sandbox.up(['-n', '2']);
     const pids = cluster.nodes.map((node) => node.pid ?? expect.fail('no pid'));
     kill(cluster.supervisor?.pid ?? expect.fail('no supervisor'));
     await waitFor('all nodes to end', () => !pids.some(isAlive));
     expect((await sandbox.rkv(['cluster', 'prune'])).code).toBe(0);
   });
 
-  it('waits for an occupied port on restart, without delaying shutdown', async () => {
+  it('waits for an occupied port on restart, without delaying shutdown', {
+    tags: ['nightly'],
+  }, async () => {
     const { name, nodes } = await sandbox.up(['-n', '1']);
     const { log, addresses } = nodes[0] ?? expect.fail('no node');
     const port = Number(addresses.redis?.split(':')[1]);
@@ -107,7 +109,7 @@ describe('cluster up', () => {
     second.close();
   });
 
-  it('cleans up a paused orphan on both down and up', async () => {
+  it('cleans up a paused orphan on both down and up', { tags: ['nightly'] }, async () => {
     const cluster = await sandbox.up(['-n', '1']);
     const name = ['--name', cluster.name];
     const at = ['--cluster', cluster.name];
@@ -151,7 +153,9 @@ async function startManually(): Promise<{ nodes: ChildProcess[]; addresses: stri
   const nodes = peers.map((address, i) => {
     const own = ['--node-id', `${i + 1}`, '--data-dir', sandbox.path(`n${i + 1}`)];
     const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', address, ...GRPC_ONLY];
-    return sandbox.start(['serve', ...own, ...listen, '--bootstrap', bootstrap]);
+    // Saves the wrapper process of each start.
+    const env = { UV_THREADPOOL_SIZE: '16' };
+    return sandbox.start(['serve', ...own, ...listen, '--bootstrap', bootstrap], { env });
   });
   const ready = (node: ChildProcess): Promise<string> =>
     new Promise((resolve, reject) => {

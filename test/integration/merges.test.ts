@@ -2,14 +2,15 @@
 import { expect, it } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
 import type { ClusterStatus } from '../../src/api/status.js';
-import { type LocalCluster, useSandbox, waitFor } from './support.js';
+import type { Client } from '../../src/client/client.js';
+import { useSandbox, waitFor } from './support.js';
 import { connectToCluster, findLostWrites, isCaughtUp, pause, startWriters } from './writers.js';
 
 const sandbox = useSandbox('each');
 
-const waitUntilCaughtUp = ({ name }: LocalCluster): Promise<ClusterStatus> =>
+const waitUntilCaughtUp = ({ admin }: Client): Promise<ClusterStatus> =>
   waitFor('all shards to be healthy', async () => {
-    const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
+    const now = await admin.status();
     return isCaughtUp(now) && now;
   });
 
@@ -54,6 +55,6 @@ it('merges shards without errors, lost writes or duplicate increments', async ()
   expect(writers.acknowledged.size).toBeGreaterThan(100);
   expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   expect((await client.get('count'))?.value.toString()).toBe(String(counted.times));
-  expect(idsOf(await waitUntilCaughtUp({ name, ...cluster }))).toEqual([1, 5]);
+  expect(idsOf(await waitUntilCaughtUp(client))).toEqual([1, 5]);
   await client.close();
 }, 300_000);

@@ -1,6 +1,9 @@
 /** Mixed-version clusters and rolling upgrades and rollbacks. */
 
-import { expect, it, onTestFinished } from 'vitest';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
@@ -13,6 +16,18 @@ import { findLostWrites, isCaughtUp, pause, startWriters } from './writers.js';
 const CURRENT = SUPPORTED_VERSIONS.max;
 
 const sandbox = useSandbox('each');
+beforeEach(() => {
+  // Saves the wrapper process of each start.
+  sandbox.env.UV_THREADPOOL_SIZE = '16';
+});
+
+let raisedDir: string;
+let raisedProgram: string;
+beforeAll(async () => {
+  raisedDir = await mkdtemp(join(tmpdir(), 'rkv-raised-'));
+  raisedProgram = await raisedBuild(raisedDir);
+});
+afterAll(() => rm(raisedDir, { recursive: true }));
 
 /** The node that is called may have just stopped. */
 const SHORT_TIMEOUT = { timeoutMs: 1_000 };
@@ -32,9 +47,7 @@ async function transferAllLeaders(
 }
 
 /** Returns a function that starts one of three bootstrap nodes with either build. */
-async function threeNodes(raised = '') {
-  // Saves the wrapper process of each start.
-  sandbox.env.UV_THREADPOOL_SIZE = '16';
+async function threeNodes() {
   const ports = await sandbox.reservePorts(3);
   const bootstrap = ports.map(({ peer }, i) => `${i + 1}=127.0.0.1:${peer}`).join(',');
   return (id: number, build: 'this' | 'raised', env = {}): Promise<Running> => {
@@ -49,7 +62,7 @@ async function threeNodes(raised = '') {
     const identity = ['--node-id', `${id}`, '--data-dir', sandbox.path(`n${id}`)];
     const args = ['serve', ...identity, ...listen, '--bootstrap', bootstrap];
     return waitUntilReady(
-      sandbox.start(args, build === 'raised' ? { env, program: raised } : { env }),
+      sandbox.start(args, build === 'raised' ? { env, program: raisedProgram } : { env }),
     );
   };
 }
@@ -58,8 +71,7 @@ const open = (all: readonly Running[]): Promise<Client> =>
   connect({ endpoints: all.map(({ grpc }) => grpc), timeoutMs: 15_000 });
 
 it('a mixed cluster runs at the common version, and old nodes stop on a newer entry', async () => {
-  const program = await raisedBuild(sandbox.path('raised'));
-  const serve = await threeNodes(program);
+  const serve = await threeNodes();
   const nodes = await Promise.all([serve(1, 'this'), serve(2, 'this'), serve(3, 'raised')]);
   let client = await open(nodes);
   for (let i = 0; i < 20; i++) await client.set(`k${i}`, `v${i}`);
@@ -99,7 +111,7 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
 it('rolls back a held upgrade under writes, but not a finished one', {
   timeout: 600_000,
 }, async () => {
-  const serve = await threeNodes(await raisedBuild(sandbox.path('raised')));
+  const serve = await threeNodes();
   const nodes = await Promise.all([1, 2, 3].map((id) => serve(id, 'this')));
   const client = await open(nodes);
   const writers = startWriters(client, 2, { pauseMs: 20 });

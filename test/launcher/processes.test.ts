@@ -1,10 +1,11 @@
 /** Real supervisor processes with fake nodes. No node may outlive its supervisor. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readlink, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readlink, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { build } from 'esbuild';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { identifyProcess, isAlive } from '../../src/common/platform.js';
 import {
   callSupervisor,
@@ -17,8 +18,29 @@ import { readRecord } from '../../src/launcher/record.js';
 import type { ClusterView } from '../../src/launcher/view.js';
 import { misbehave, TestHome, waitUntil } from './support.js';
 
-const TSX = pathToFileURL(join(import.meta.dirname, '../../node_modules/tsx/dist/loader.mjs')).href;
-const FAKE_RKV = join(import.meta.dirname, 'fake-rkv.ts');
+/** Holds fake-rkv.ts as a bundle, so that its many processes need not load TypeScript. */
+let bundleDir: string;
+beforeAll(async () => {
+  bundleDir = await mkdtemp(join(tmpdir(), 'rkv-fake-'));
+  await symlink(join(import.meta.dirname, '../../node_modules'), join(bundleDir, 'node_modules'));
+  await build({
+    entryPoints: [join(import.meta.dirname, 'fake-rkv.ts')],
+    outdir: bundleDir,
+    outExtension: { '.js': '.mjs' },
+    bundle: true,
+    // Keeps dynamic imports lazy.
+    splitting: true,
+    platform: 'node',
+    format: 'esm',
+    packages: 'external',
+    // The bundle finds fake-serve.mjs and package.json as if it were in this directory.
+    define: {
+      'import.meta.dirname': JSON.stringify(import.meta.dirname),
+      'import.meta.url': JSON.stringify(import.meta.url),
+    },
+  });
+});
+afterAll(() => rm(bundleDir, { recursive: true }));
 
 let home: TestHome;
 /** The directory from which `rkv` is run. */
@@ -36,7 +58,7 @@ afterEach(async () => {
 const cluster = () => ({ home: home.path, name: 't' });
 
 function start(...args: string[]): ChildProcess {
-  return spawn(process.execPath, ['--import', TSX, FAKE_RKV, 'up', ...args], {
+  return spawn(process.execPath, [join(bundleDir, 'fake-rkv.mjs'), 'up', ...args], {
     cwd: workingDir,
     env: { ...process.env, RKV_HOME: home.path },
     stdio: ['ignore', 'pipe', 'pipe'],
