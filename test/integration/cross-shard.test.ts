@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type LocalCluster, useSandbox } from './support.js';
-import { spreadLeaders } from './writers.js';
+import { connectToCluster, spreadLeaders } from './writers.js';
 
 const sandbox = useSandbox('all');
 let cluster: LocalCluster;
@@ -69,7 +69,22 @@ it('runs scripts atomically on keys that they do not declare', async () => {
   expect(await connectTo(0).sort('{a}jobs', 'GET', 'job:*->position')).toEqual(ids.map(String));
 });
 
-it('runs MSET, MGET and DEL on 20,000 keys', async () => {
+it('scans the same keys in order and unordered', async () => {
+  const client = await connectToCluster(cluster);
+  onTestFinished(() => client.close());
+  const keys = Array.from({ length: 200 }, (_, i) => `scanned:${i}`).sort();
+  await client.mset(keys.map((key) => [key, 'v'] as const));
+  const scan = async (unordered: boolean): Promise<string[]> => {
+    const found: string[] = [];
+    for await (const { items } of client.scan({ prefix: 'scanned:', unordered, pageSize: 50 }))
+      found.push(...items.map(({ key }) => `${key}`));
+    return found;
+  };
+  expect(await scan(false)).toEqual(keys);
+  expect((await scan(true)).sort()).toEqual(keys);
+});
+
+it('runs MSET, MGET and DEL on 20,000 keys', { tags: ['nightly'] }, async () => {
   const redis = connectTo(2);
   const keys = Array.from({ length: 20_000 }, (_, i) => `bulk:${i}`);
   await redis.mset(keys.flatMap((key) => [key, key]));

@@ -48,7 +48,9 @@ function keyIn({ slots: [first, last] }: Pick<ShardStatus, 'slots'>): string {
   }
 }
 
-it('serves other shards without errors while one moves and another is down', async () => {
+it('serves other shards without errors while one moves and another is down', {
+  tags: ['nightly'],
+}, async () => {
   // With one replica, a shard is unavailable when its node is.
   const cluster = await sandbox.up(['-n', '3', '--replicas', '1']);
   const caller = await connect({ endpoints: grpcEndpoints(cluster).slice(0, 2) });

@@ -18,7 +18,7 @@ const bidirectional = (pairs: readonly (readonly [number, number])[]) =>
     { from: b, to: a },
   ]);
 
-describe('five nodes', () => {
+describe('five nodes', { tags: ['nightly'] }, () => {
   const DETECTION_MS = 4_000;
   const OBSERVATION_MS = 4_000;
   const MIN_WRITES_PER_NODE = 20;
@@ -156,7 +156,7 @@ describe('three nodes', () => {
   /** Allows for clock slewing and scheduling delays. */
   const SLACK_MS = 1_500;
 
-  it('keeps TTLs correct when a leader clock is off by hours', async () => {
+  it('keeps TTLs correct when a leader clock is off by hours', { tags: ['nightly'] }, async () => {
     const cluster: LocalCluster = await sandbox.up(['--proxied']);
     const at = { home: sandbox.home, name: cluster.name };
     const client = await connectToCluster(cluster);

@@ -59,19 +59,28 @@ it('keeps watches, locks and idle clients working, and reports when no node is l
   await expect.poll(() => outages).toEqual(['UNREACHABLE', 'UNREACHABLE']);
 });
 
-it.skipIf(!REDIS_SERVER)('keeps an idle importer following', async ({ onTestFinished }) => {
-  const source = await RedisServer.start(['--repl-diskless-sync-delay', '0']);
-  onTestFinished(() => source.stop());
-  const address = `127.0.0.1:${source.port}`;
-  const cluster = await sandbox.up(['--shards', '1']);
-  const flags = ['--from', `redis://${address}`, '--endpoints', cluster.nodes[0]!.addresses.grpc!];
-  const importerPrints = start('import', '--follow', '--json', ...flags);
-  await importerPrints('"phase":"following"');
+it.skipIf(!REDIS_SERVER)(
+  'keeps an idle importer following',
+  { tags: ['nightly'] },
+  async ({ onTestFinished }) => {
+    const source = await RedisServer.start(['--repl-diskless-sync-delay', '0']);
+    onTestFinished(() => source.stop());
+    const address = `127.0.0.1:${source.port}`;
+    const cluster = await sandbox.up(['--shards', '1']);
+    const flags = [
+      '--from',
+      `redis://${address}`,
+      '--endpoints',
+      cluster.nodes[0]!.addresses.grpc!,
+    ];
+    const importerPrints = start('import', '--follow', '--json', ...flags);
+    await importerPrints('"phase":"following"');
 
-  await replaceAllNodes(cluster);
-  const redis = await RespClient.connect(address);
-  await redis.call('SET', 'k', 'after').finally(() => redis.close());
-  await expect.poll(async () => (await cluster.rkv('get', 'k')).stdout).toContain('after');
-  await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
-  await importerPrints('{"warning":{"code":"UNREACHABLE"');
-});
+    await replaceAllNodes(cluster);
+    const redis = await RespClient.connect(address);
+    await redis.call('SET', 'k', 'after').finally(() => redis.close());
+    await expect.poll(async () => (await cluster.rkv('get', 'k')).stdout).toContain('after');
+    await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
+    await importerPrints('{"warning":{"code":"UNREACHABLE"');
+  },
+);

@@ -147,7 +147,7 @@ describe('cluster run', () => {
     expect(readdirSync(dir)).toEqual([]);
   });
 
-  it('exits with 127 if the command does not exist', async () => {
+  it('exits with 127 if the command does not exist', { tags: ['nightly'] }, async () => {
     expect((await rkv([...RUN, 'no-such-program'])).exitCode).toBe(127);
     expect(readdirSync(dir)).toEqual([]);
   });
@@ -166,11 +166,16 @@ describe.runIf(process.platform === 'linux')('interrupting a command', () => {
 
   it.each([
     ['Ctrl-C', 'cluster run -n 1 --'],
-    ['Ctrl-C', 'cluster run -n 1 -- setsid'],
     ['Ctrl-C', 'lock job --'],
+  ])('delivers one signal for %s to "rkv %s"', expectOneSignal);
+
+  it.each([
+    ['Ctrl-C', 'cluster run -n 1 -- setsid'],
     ['Ctrl-C', 'watch k --initial --'],
     ['kill', 'cluster run -n 1 --'],
-  ])('delivers one signal for %s to "rkv %s"', async (source, args) => {
+  ])('delivers one signal for %s to "rkv %s"', { tags: ['nightly'] }, expectOneSignal);
+
+  async function expectOneSignal(source: string, args: string) {
     const env = { TMPDIR: dir, SHELL: '/bin/sh', BIN, NODE: process.execPath, REPORT_SIGNALS };
     if (!args.startsWith('cluster')) {
       const cluster = await startCluster({ nodes: 1 });
@@ -181,7 +186,7 @@ describe.runIf(process.platform === 'linux')('interrupting a command', () => {
         await cluster.stop();
       }
     } else await interrupt(source, args, env);
-  });
+  }
 
   async function interrupt(source: string, args: string, env: Record<string, string>) {
     const line = `exec "$BIN" ${args} "$NODE" -e "$REPORT_SIGNALS"`;
@@ -204,17 +209,21 @@ describe.runIf(process.platform === 'linux')('interrupting a command', () => {
   }
 });
 
-it.runIf(canSwitchUser)('runs a cluster as a user without a passwd entry', async () => {
-  chmodSync(dir, 0o1777);
-  const up = await rkv(
-    ['cluster', 'start', '-d', '-n', '1', '--ports', 'auto'],
-    {},
-    CONTAINER_USER,
-  );
-  const down = await rkv(['cluster', 'stop', '--wipe'], { HOME: '/' }, CONTAINER_USER);
-  expect(up.stderr).toContain('set RKV_HOME to keep the data');
-  expect([up.exitCode, down.exitCode]).toEqual([0, 0]);
-});
+it.runIf(canSwitchUser)(
+  'runs a cluster as a user without a passwd entry',
+  { tags: ['nightly'] },
+  async () => {
+    chmodSync(dir, 0o1777);
+    const up = await rkv(
+      ['cluster', 'start', '-d', '-n', '1', '--ports', 'auto'],
+      {},
+      CONTAINER_USER,
+    );
+    const down = await rkv(['cluster', 'stop', '--wipe'], { HOME: '/' }, CONTAINER_USER);
+    expect(up.stderr).toContain('set RKV_HOME to keep the data');
+    expect([up.exitCode, down.exitCode]).toEqual([0, 0]);
+  },
+);
 
 it('completes commands in bash', async () => {
   const env = { HOME: dir };

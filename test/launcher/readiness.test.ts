@@ -66,7 +66,7 @@ describe('a node that cannot start', () => {
     expect(await home.startCount(1)).toBe(2);
   });
 
-  it('is reported together with a node that timed out', async () => {
+  it('is reported together with a node that timed out', { tags: ['nightly'] }, async () => {
     misbehave({ 2: { hang: true }, 3: EXIT_CORRUPT });
     const supervisor = await home.supervisor({}, { waitMs: 5000 });
     await expect(supervisor.start()).rejects.toMatchObject({
