@@ -5,6 +5,7 @@ import { crc32 } from 'node:zlib';
 import { expect } from 'vitest';
 import { callSupervisor, clusterStatus } from '../../src/launcher/operations.js';
 import { openLevelStore } from '../../src/storage/engine/level-store.js';
+import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
 import { TABLE_CODES, tableOfKey } from '../../src/storage/store/encoding/keys.js';
 import {
   decodeSegmentHeader,
@@ -114,16 +115,31 @@ export async function storeFilesWith(
 const PREFIX_BYTES = 4;
 const CRC_BYTES = 4;
 
+async function withStore(
+  dataDir: string,
+  use?: (store: OrderedStore) => Promise<void>,
+): Promise<void> {
+  // Use the node's umask, since files that LevelDB creates here outlive this call.
+  const before = process.umask(0o077);
+  const store = await openLevelStore(join(dataDir, 'db'));
+  try {
+    await use?.(store);
+  } finally {
+    await store.close();
+    process.umask(before);
+  }
+}
+
+/** Opens and closes the store, which turns LevelDB's log into a table as a restart would. */
+export const convertLogToTable = (dataDir: string): Promise<void> => withStore(dataDir);
+
 /** Replaces the first matching record with the result of `change`. Null deletes it. */
 async function rewriteRecord(
   dataDir: string,
   matches: (name: Buffer, record: Buffer) => boolean,
   change: (name: Buffer, record: Buffer) => Buffer | null,
 ): Promise<void> {
-  // Use the node's umask, since files that LevelDB creates here outlive this call.
-  const before = process.umask(0o077);
-  const store = await openLevelStore(join(dataDir, 'db'));
-  try {
+  await withStore(dataDir, async (store) => {
     const all = store.iterate({ gte: Buffer.alloc(0), lt: Buffer.alloc(12, 0xff) });
     for (;;) {
       const records = await all.next(500);
@@ -141,10 +157,7 @@ async function rewriteRecord(
       await batch.write();
       return;
     }
-  } finally {
-    await store.close();
-    process.umask(before);
-  }
+  });
 }
 
 /** Flips a bit, by default in the last byte before the checksum, and recomputes the checksum. */
@@ -212,11 +225,11 @@ export class Victim {
   }
 
   /** Kills the node without an automatic restart. */
-  async kill(): Promise<void> {
+  async kill(signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
     await callSupervisor(this.#cluster, {
       op: 'kill',
       node: this.id,
-      signal: 'SIGKILL',
+      signal,
       respawn: false,
     });
   }

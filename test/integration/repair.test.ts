@@ -3,9 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { openLevelStore } from '../../src/storage/engine/level-store.js';
 import { canInjectIoErrors, createIoErrors } from '../support/io-errors.js';
-import { corruptFile, flipBit, storeFilesWith, Victim } from './corruption.js';
+import { convertLogToTable, corruptFile, flipBit, storeFilesWith, Victim } from './corruption.js';
 import { useSandbox, waitFor } from './support.js';
 import { connectToCluster, findLostWrites, isCaughtUp } from './writers.js';
 
@@ -34,12 +33,14 @@ async function openCluster() {
     write,
     localRead,
     /** Does not wait for the cluster to serve. */
-    start: (id: number) => cluster.rkv('cluster', 'restart', `${id}`, '--timeout', '1s'),
+    start: (id: number) =>
+      node(id)
+        .start(1000)
+        .catch(() => undefined),
     /** Stops a node, and returns the place of the cold key in its only table. */
     async stop(id: number) {
-      await cluster.rkv('cluster', 'kill', `${id}`, '--signal', 'TERM');
-      // Opening the store turns its log into a table.
-      await (await openLevelStore(join(node(id).dir, 'db'))).close();
+      await node(id).kill('SIGTERM');
+      await convertLogToTable(node(id).dir);
       const [place] = await storeFilesWith(node(id).dir, Buffer.from(written.get(COLD_KEY)!));
       return place ?? expect.fail('the key is in no table');
     },

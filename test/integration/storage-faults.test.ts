@@ -3,13 +3,15 @@
  * wrong value, and the cluster stays available.
  */
 import { randomBytes } from 'node:crypto';
-import { cp, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { HAS_PATCH } from '../storage/engine/binaries.js';
 import {
+  convertLogToTable,
   corruptFile,
   damagePage,
   flipBit,
@@ -82,6 +84,8 @@ beforeAll(async () => {
   await mkdir(sandbox.path('empty'));
   const file = sandbox.path('cluster.yaml');
   await writeFile(file, OPTIONS);
+  // Many tests wait for a flush.
+  sandbox.env.RKV_FLUSH_AGE_MS = '200';
   cluster = await sandbox.up(['-f', file]);
   client = await connectToCluster(cluster);
   await write(240);
@@ -141,14 +145,114 @@ describe("a stopped node's log", () => {
   });
 });
 
+// Each test undoes its damage, so the node stays down between them.
+describe('a node that refuses to start', () => {
+  let node: Victim;
+  /** A copy of the node's directory from before its last start and its last writes. */
+  let old: string;
+
+  beforeAll(async () => {
+    node = victim(3);
+    old = sandbox.path('old-copy');
+    await node.kill();
+    await cp(node.dir, old, { recursive: true });
+    await node.start();
+    await write(40);
+    await waitUntilCaughtUp();
+    await waitFor('the flush', async () => {
+      const values = [...acknowledged.values()].slice(-8);
+      const found = values.map((value) => storeFilesWith(node.dir, Buffer.from(value)));
+      return (await Promise.all(found)).flat().length > 0;
+    });
+    await node.kill();
+  });
+
+  // No refusal may leave anything behind that keeps the intact directory from rejoining.
+  afterAll(async () => {
+    await node.start();
+    await waitUntilCaughtUp();
+  });
+
+  it('does not rebuild its store when the WAL has lost acknowledged entries too', async () => {
+    const undoWal = await replaceDirectory(join(node.dir, 'wal'), join(old, 'wal'));
+    const undoStore = await replaceDirectory(join(node.dir, 'db'), sandbox.path('empty'));
+    expect(await node.expectStartupFailure(8)).toContain('lost acknowledged entries');
+    await undoWal();
+    await undoStore();
+  });
+
+  it('exits 8 when its store is ahead of the WAL', async () => {
+    const undo = await replaceDirectory(join(node.dir, 'wal'), join(old, 'wal'));
+    expect(await node.expectStartupFailure(8)).toContain('the log has lost synced data');
+    await undo();
+  });
+
+  it('exits 8 if node.json is damaged or missing', async () => {
+    const file = join(node.dir, 'node.json');
+    const undo = await corruptFile(file, (bytes) => bytes.subarray(0, bytes.length / 2));
+    expect(await node.expectStartupFailure(8)).toContain(file);
+    await undo();
+    await rename(file, `${file}.aside`);
+    expect(await node.expectStartupFailure(8)).toContain('has lost node.json');
+    await rename(`${file}.aside`, file);
+  });
+
+  it('exits 7 on the previous format, and leaves the directory untouched', async () => {
+    const undo = await corruptFile(join(node.dir, 'node.json'), (bytes) => {
+      const { crc: _, ...current } = JSON.parse(bytes.toString());
+      const fields = { ...current, format: 5, clusterVersion: 5 };
+      return Buffer.from(JSON.stringify({ ...fields, crc: crc32(JSON.stringify(fields)) }));
+    });
+    const checksums = async () => {
+      const entries = await readdir(node.dir, { recursive: true, withFileTypes: true });
+      const paths = entries
+        .filter((entry) => entry.isFile())
+        .map(({ parentPath, name }) => join(parentPath, name));
+      return Promise.all(paths.sort().map(async (path) => [path, crc32(await readFile(path))]));
+    };
+    const before = await checksums();
+    const output = await node.expectStartupFailure(7);
+    const refusal = 'has data format 5, but this rkv only reads format 10';
+    expect(output).toContain(refusal);
+    for (const command of ['verify', 'dump']) {
+      const { code, stderr } = await sandbox.rkv(['wal', command, node.dir]);
+      expect([code, stderr]).toEqual([7, expect.stringContaining(refusal)]);
+    }
+    expect(await checksums()).toEqual(before);
+    await undo();
+  });
+
+  it('exits 7 on an old copy of its directory', async () => {
+    const undo = await replaceDirectory(node.dir, old);
+    expect(await node.expectStartupFailure(7)).toMatch(/old copy|old-boot/);
+    expect(await findLostWrites(client, acknowledged)).toEqual([]);
+    await undo();
+  });
+});
+
+it('fences a data directory restored from a snapshot of the running node', async () => {
+  const node = victim(3);
+  await node.snapshot(sandbox.path('snapshot'));
+  await write(64);
+  await waitUntilCaughtUp();
+  await node.kill();
+  const undo = await replaceDirectory(node.dir, sandbox.path('snapshot'));
+  expect(await node.expectStartupFailure(7)).toMatch(/a later state.*rkv node replace 3/);
+  const again = await node.expectStartupFailure(7);
+  expect(again).toContain('rkv node replace 3');
+  expect(again).not.toContain('is up');
+  await undo();
+  await node.start();
+  await waitUntilCaughtUp();
+});
+
 describe("a stopped node's store", () => {
   it('never serves a corrupt value, and repairs it from the peers', async () => {
     const node = victim(2);
-    // A restart converts LevelDB's log to a table.
-    await node.kill();
-    await node.start();
     await waitUntilCaughtUp();
-    await node.kill();
+    // A clean shutdown flushes every applied write to the store.
+    await node.kill('SIGTERM');
+    await convertLogToTable(node.dir);
     const key = 'k:11';
     const value = acknowledged.get(key) ?? expect.fail();
     const files = await storeFilesWith(node.dir, Buffer.from(value));
@@ -191,9 +295,9 @@ describe("a stopped node's store", () => {
     expect(await findLostWrites(client, acknowledged)).toEqual([]);
   });
 
-  it.each(['corrupt', 'forged', 'missing'] as const)(
-    'detects a %s page, and rebuilds the replica',
-    async (damage) => {
+  for (const damage of ['corrupt', 'forged', 'missing'] as const) {
+    const tags = damage === 'corrupt' ? [] : ['nightly'];
+    it(`detects a ${damage} page, and rebuilds the replica`, { tags }, async () => {
       const node = victim(2);
       const key = `list:${damage}`;
       const elements = Array.from({ length: 500 }, () => randomBytes(30).toString('hex'));
@@ -216,8 +320,8 @@ describe("a stopped node's store", () => {
       await waitUntilCaughtUp();
       await client.admin.transferLeader(client.shardOf(key)!, node.id);
       expect(String(await client.call('LRANGE', [key, 0, -1]))).toBe(String(elements));
-    },
-  );
+    });
+  }
 
   it('is rebuilt when LevelDB drops a corrupt log record', async () => {
     const node = victim(2);
@@ -247,9 +351,8 @@ describe("a stopped node's store", () => {
   it('is rebuilt when its tables are damaged', async () => {
     const node = victim(3);
     const db = join(node.dir, 'db');
-    // A restart converts LevelDB's log to a table.
-    await node.start();
     await node.kill();
+    await convertLogToTable(node.dir);
     for (const name of (await readdir(db)).filter((file) => file.endsWith('.ldb'))) {
       await corruptFile(join(db, name), (bytes) => bytes.fill(0xff, 0, 64));
     }
@@ -259,33 +362,16 @@ describe("a stopped node's store", () => {
   it.each(['CURRENT', 'MANIFEST', ''])('is rebuilt when db/%s* is missing', async (prefix) => {
     const node = victim(3);
     const db = join(node.dir, 'db');
-    // Without a table, LevelDB would recover everything from its log.
-    await node.start();
     await node.kill();
+    // Without a table, LevelDB would recover everything from its log.
+    await convertLogToTable(node.dir);
     for (const name of await readdir(db)) {
       if (name.startsWith(prefix)) await rm(join(db, name), { recursive: true });
     }
     await expectRebuild(node);
   });
 
-  it('is not rebuilt when the WAL has lost acknowledged entries too', async () => {
-    const node = victim(3);
-    const old = sandbox.path('short-wal');
-    await node.kill();
-    await cp(join(node.dir, 'wal'), old, { recursive: true });
-    await node.start();
-    await write(40);
-    await waitUntilCaughtUp();
-    await node.kill();
-    const undoWal = await replaceDirectory(join(node.dir, 'wal'), old);
-    const undoStore = await replaceDirectory(join(node.dir, 'db'), sandbox.path('empty'));
-    expect(await node.expectStartupFailure(8)).toContain('lost acknowledged entries');
-    await undoWal();
-    await undoStore();
-    await node.start();
-    await waitUntilCaughtUp();
-  });
-
+  // Last, because its 12 MB of values would slow down every later rebuild.
   it('is rebuilt from peers when it is older than the compacted WAL', async () => {
     const node = victim(2);
     const old = sandbox.path('old-db');
@@ -305,114 +391,18 @@ describe("a stopped node's store", () => {
     }
     expect(await findLostWrites(client, acknowledged)).toEqual([]);
   });
-
-  it('exits 8 when it is ahead of the WAL', async () => {
-    const node = victim(1);
-    const old = sandbox.path('old-wal');
-    await node.kill();
-    await cp(join(node.dir, 'wal'), old, { recursive: true });
-    await node.start();
-    await write(40);
-    await waitUntilCaughtUp();
-    await waitFor('the flush', async () => {
-      const value = [...acknowledged.values()].at(-1) ?? '';
-      return (await storeFilesWith(node.dir, Buffer.from(value))).length > 0;
-    });
-    await node.kill();
-    const undo = await replaceDirectory(join(node.dir, 'wal'), old);
-    expect(await node.expectStartupFailure(8)).toContain('the log has lost synced data');
-    await undo();
-    await node.start();
-    await waitUntilCaughtUp();
-  });
 });
 
-describe('a data directory', () => {
-  it('with a damaged node.json: exit 8', async () => {
-    const node = victim(3);
-    const file = join(node.dir, 'node.json');
-    await node.kill();
-    const undo = await corruptFile(file, (bytes) => bytes.subarray(0, bytes.length / 2));
-    expect(await node.expectStartupFailure(8)).toContain(file);
-    await undo();
-    await rename(file, `${file}.aside`);
-    expect(await node.expectStartupFailure(8)).toContain('has lost node.json');
-    await rename(`${file}.aside`, file);
-    await node.start();
-    await waitUntilCaughtUp();
-  });
-
-  it('of the previous format is rejected with exit 7, and left untouched', async () => {
-    const node = victim(3);
-    await node.kill();
-    const undo = await corruptFile(join(node.dir, 'node.json'), (bytes) => {
-      const { crc: _, ...current } = JSON.parse(bytes.toString());
-      const fields = { ...current, format: 5, clusterVersion: 5 };
-      return Buffer.from(JSON.stringify({ ...fields, crc: crc32(JSON.stringify(fields)) }));
-    });
-    const checksums = async () => {
-      const entries = await readdir(node.dir, { recursive: true, withFileTypes: true });
-      const paths = entries
-        .filter((entry) => entry.isFile())
-        .map(({ parentPath, name }) => join(parentPath, name));
-      return Promise.all(paths.sort().map(async (path) => [path, crc32(await readFile(path))]));
-    };
-    const before = await checksums();
-    const output = await node.expectStartupFailure(7);
-    const refusal = 'has data format 5, but this rkv only reads format 10';
-    expect(output).toContain(refusal);
-    for (const command of ['verify', 'dump']) {
-      const { code, stderr } = await sandbox.rkv(['wal', command, node.dir]);
-      expect([code, stderr]).toEqual([7, expect.stringContaining(refusal)]);
+it('keeps the data directory accessible only to its owner', async () => {
+  for (const { id } of cluster.nodes) {
+    const { dir } = victim(id);
+    const names = await readdir(dir, { recursive: true });
+    for (const name of ['', ...names]) {
+      // A compaction may have deleted the file since the listing.
+      const stats = statSync(join(dir, name), { throwIfNoEntry: false });
+      if (stats !== undefined) expect(stats.mode & 0o077, name).toBe(0);
     }
-    expect(await checksums()).toEqual(before);
-    await undo();
-    await node.start();
-    await waitUntilCaughtUp();
-  });
-
-  it('restored from an old copy is rejected with exit 7', async () => {
-    const node = victim(3);
-    const old = sandbox.path('old-copy');
-    await node.kill();
-    await cp(node.dir, old, { recursive: true });
-    await node.start();
-    await waitUntilCaughtUp();
-    await node.kill();
-    const undo = await replaceDirectory(node.dir, old);
-    expect(await node.expectStartupFailure(7)).toMatch(/old copy|old-boot/);
-    expect(await findLostWrites(client, acknowledged)).toEqual([]);
-    await undo();
-    await node.start();
-    await waitUntilCaughtUp();
-  });
-
-  it('restored from a snapshot of the running node is fenced', async () => {
-    const node = victim(3);
-    await node.snapshot(sandbox.path('snapshot'));
-    await write(64);
-    await waitUntilCaughtUp();
-    await node.kill();
-    const undo = await replaceDirectory(node.dir, sandbox.path('snapshot'));
-    expect(await node.expectStartupFailure(7)).toMatch(/a later state.*rkv node replace 3/);
-    const again = await node.expectStartupFailure(7);
-    expect(again).toContain('rkv node replace 3');
-    expect(again).not.toContain('is up');
-    await undo();
-    await node.start();
-    await waitUntilCaughtUp();
-  });
-
-  it('is accessible only to its owner', async () => {
-    for (const { id } of cluster.nodes) {
-      const { dir } = victim(id);
-      const names = await readdir(dir, { recursive: true });
-      for (const name of ['', ...names]) {
-        const { mode } = await stat(join(dir, name));
-        expect(mode & 0o077, name).toBe(0);
-      }
-    }
-  });
+  }
 });
 
 it('verifies and dumps the WAL after a clean shutdown', async () => {
