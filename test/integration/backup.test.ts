@@ -29,15 +29,18 @@ function redisOf(cluster: LocalCluster, db = 0, node = 0): Redis {
   return redis;
 }
 
-async function adminOf({ nodes }: LocalCluster, credentials = {}) {
+async function clientOf({ nodes }: LocalCluster, credentials = {}) {
   const client = await connect({
     ...credentials,
     endpoints: nodes.map(({ addresses }) => addresses.grpc!),
     timeoutMs: OPTIONS.timeoutMs,
   });
   onTestFinished(() => client.close());
-  return client.admin;
+  return client;
 }
+
+const adminOf = async (cluster: LocalCluster, credentials = {}) =>
+  (await clientOf(cluster, credentials)).admin;
 
 /** The distinct times that the nodes report for the last backup. */
 async function backupTimes({ nodes }: LocalCluster): Promise<number[]> {
@@ -58,6 +61,15 @@ async function interruptRestore(file: string): Promise<void> {
   await expect(restoreBackup({ ...backup, restoreChunk }, verified, OPTIONS)).rejects.toThrow(
     'killed',
   );
+}
+
+/** Kills the target in the middle of a restore, and runs the restore again. */
+async function restoreAcrossCrash(file: string): Promise<void> {
+  await interruptRestore(file);
+  kill(target.nodes[0]!.pid!);
+  await sandbox.rkv(['cluster', 'down', '--name', target.name]);
+  target = await sandbox.up([], target.name);
+  expect(await target.rkv('backup', 'restore', file)).toMatchObject({ code: 0 });
 }
 
 it('restores the exact total from backups taken during transfers and splits', async () => {
@@ -135,6 +147,44 @@ it('restores all types, TTLs, scripts and functions when it is rerun after a cra
   await from.xadd('stream', '*', 'f', 'v');
   await from.xgroup('CREATE', 'stream', 'g', 0);
   await from.xreadgroup('GROUP', 'g', 'c', 'STREAMS', 'stream', '>');
+  const sha = await from.script('LOAD', 'return 42');
+  // Together they span several chunks.
+  const libraries = ['one', 'two', 'three'];
+  for (const name of libraries) {
+    const code = `#!lua name=${name}\nredis.register_function('${name}', function() return '${name}' end) --`;
+    await from.function('LOAD', code.padEnd(200_000, 'x'));
+  }
+  const create = ['backup', 'create', 'all', '--cluster', source.name];
+  const { keys, revision } = await sandbox.json<{ keys: number; revision: number }>(create);
+  expect(keys).toBe(ACCOUNTS.length + DUMPED_KEYS.length);
+  await waitFor('all nodes to report it', async () => (await backupTimes(source)).every(Boolean));
+  expect(await backupTimes(source)).toHaveLength(1);
+  await (await adminOf(target)).backup.record();
+  const recorded = await backupTimes(target);
+
+  const startedAt = Date.now();
+  await restoreAcrossCrash('all');
+  expect(await backupTimes(target)).toEqual(recorded);
+
+  const to = redisOf(target, 15);
+  for (const key of DUMPED_KEYS) {
+    expect(await to.dumpBuffer(key), key).toEqual(await from.dumpBuffer(key));
+    expect(await to.pexpiretime(key), key).toBe(await from.pexpiretime(key));
+  }
+  expect(await to.evalsha(String(sha), 0)).toBe(42);
+  for (const name of libraries) expect(await to.fcall(name, 0)).toBe(name);
+  const [, restored = 0] = (await to.call('rkv.get', 'string')) as number[];
+  expect(restored).toBeGreaterThan(Math.max(revision, 1000 * startedAt));
+  // A revision of this size survives a Lua number.
+  const replace = `local revision = redis.call('rkv.get', KEYS[1])[2]
+    return redis.call('rkv.set', KEYS[1], 'v', 'IFREV', revision)[1]`;
+  expect(await to.eval(replace, 1, 'string')).toBe(1);
+});
+
+it('restores very large values when it is rerun after a crash', { tags: ['nightly'] }, async () => {
+  const from = redisOf(source, 14);
+  // Spread over many buckets, so that the backup has enough chunks to be interrupted.
+  await from.mset(ACCOUNTS.flatMap((key) => [key, 0]));
   // Larger than any request or reply.
   for (const letter of 'abc') await from.rpush('list', Buffer.alloc(6 << 20, letter));
   for (const letter of 'abc') await from.append('long', Buffer.alloc(4 << 20, letter));
@@ -145,48 +195,22 @@ it('restores all types, TTLs, scripts and functions when it is rerun after a cra
     .setbit('bitmap', 8e8, 0)
     .expire('bitmap', 3600)
     .exec();
-  const sha = await from.script('LOAD', 'return 42');
-  // Together they span several chunks.
-  const libraries = ['one', 'two', 'three'];
-  for (const name of libraries) {
-    const code = `#!lua name=${name}\nredis.register_function('${name}', function() return '${name}' end) --`;
-    await from.function('LOAD', code.padEnd(200_000, 'x'));
-  }
-  const create = ['backup', 'create', 'all', '--cluster', source.name];
-  const { keys, revision } = await sandbox.json<{ keys: number; revision: number }>(create);
-  expect(keys).toBe(ACCOUNTS.length + DUMPED_KEYS.length + 3);
-  await waitFor('all nodes to report it', async () => (await backupTimes(source)).every(Boolean));
-  expect(await backupTimes(source)).toHaveLength(1);
-  await (await adminOf(target)).backup.record();
-  const recorded = await backupTimes(target);
+  const create = ['backup', 'create', 'large', '--cluster', source.name];
+  const { keys } = await sandbox.json<{ keys: number }>(create);
+  const others = (await redisOf(source).dbsize()) + (await redisOf(source, 15).dbsize());
+  expect(keys).toBe(others + ACCOUNTS.length + 3);
+  const redis = redisOf(target);
+  await redis.flushall();
+  redis.disconnect();
+  await restoreAcrossCrash('large');
 
-  const startedAt = Date.now();
-  await interruptRestore('all');
-  kill(target.nodes[0]!.pid!);
-  await sandbox.rkv(['cluster', 'down', '--name', target.name]);
-  target = await sandbox.up([], target.name);
-  expect(await target.rkv('backup', 'restore', 'all')).toMatchObject({ code: 0 });
-  expect(await backupTimes(target)).toEqual(recorded);
-
-  const to = redisOf(target, 15);
-  for (const key of DUMPED_KEYS) {
-    expect(await to.dumpBuffer(key), key).toEqual(await from.dumpBuffer(key));
-    expect(await to.pexpiretime(key), key).toBe(await from.pexpiretime(key));
-  }
+  const to = redisOf(target, 14);
   for (const letter of 'abc')
     expect((await to.lpopBuffer('list'))?.equals(Buffer.alloc(6 << 20, letter))).toBe(true);
   expect((await to.getBuffer('long'))?.equals((await from.getBuffer('long'))!)).toBe(true);
   expect([await to.strlen('bitmap'), await to.bitpos('bitmap', 1)]).toEqual([1e8 + 1, 4e8]);
   expect(await to.pexpiretime('bitmap')).toBe(await from.pexpiretime('bitmap'));
-  expect(await to.evalsha(String(sha), 0)).toBe(42);
-  for (const name of libraries) expect(await to.fcall(name, 0)).toBe(name);
-  const [, restored = 0] = (await to.call('rkv.get', 'string')) as number[];
-  expect(restored).toBeGreaterThan(Math.max(revision, 1000 * startedAt));
-  // A revision of this size survives a Lua number.
-  const replace = `local revision = redis.call('rkv.get', KEYS[1])[2]
-    return redis.call('rkv.set', KEYS[1], 'v', 'IFREV', revision)[1]`;
-  expect(await to.eval(replace, 1, 'string')).toBe(1);
-  await from.del('list', 'long');
+  await from.flushdb();
 });
 
 it('leaves no file when it is interrupted', async () => {
@@ -231,15 +255,16 @@ it('needs the admin right, and adds users only to a cluster that has none', asyn
 
   // The admin right alone suffices, although the backup has libraries.
   const operator = { user: 'operator', password: 'operator password' };
-  const current = await adminOf(target, { ...admin, password: 'changed' });
+  const client = await clientOf(target, { ...admin, password: 'changed' });
+  const current = client.admin;
   await current.users.add(operator.user, { rights: ['admin'], password: operator.password });
   await current.users.remove('app');
-  await sandbox.rkv(['exec', 'flushall'], { env });
+  await client.call('FLUSHALL', []);
   await sandbox.json(['backup', 'restore', 'users', '--user', operator.user], {
     env: { ...env, RKV_PASSWORD: operator.password },
   });
   // Unlike the CLI, this call sends all users.
-  await sandbox.rkv(['exec', 'flushall'], { env });
+  await client.call('FLUSHALL', []);
   await restoreBackup(current.backup, file, OPTIONS);
   expect((await current.users.list()).map(({ name }) => name)).toEqual(['admin', 'operator']);
 });

@@ -135,11 +135,11 @@ async function followAdvice({ stderr }: CommandResult, args: readonly string[]):
   if (rerun.code !== 0) expect(rerun.stderr).toContain('nothing is left to do');
 }
 
-it.each([
-  ['full', [], 'old'],
-  ['online', ['--existing', 'keep'], 'new'],
-  ['online', ['--existing', 'replace'], 'old'],
-])('completes the %s restore %j after an interruption at any step', async (kind, flags, user) => {
+async function interruptAtEachStep(
+  kind: 'full' | 'online',
+  flags: string[],
+  user: string,
+): Promise<void> {
   const args = [file, ...flags, '--functions', 'replace'];
   const reported = new Set<string>();
   // The first write only checks the user's rights.
@@ -156,7 +156,19 @@ it.each([
     await expect.poll(unfinishedKinds).toEqual([]);
   }
   expect([...reported]).toEqual([kind]);
-});
+}
+
+it('completes a full restore after an interruption at any step', () =>
+  interruptAtEachStep('full', [], 'old'));
+
+it('completes an online restore that keeps keys after an interruption at any step', () =>
+  interruptAtEachStep('online', ['--existing', 'keep'], 'new'));
+
+it(
+  'completes an online restore that replaces keys after an interruption at any step',
+  { tags: ['nightly'] },
+  () => interruptAtEachStep('online', ['--existing', 'replace'], 'old'),
+);
 
 it('refuses an online restore while another is unfinished, until the suggested abort', async () => {
   for (const flags of [[], ['--existing', 'replace']]) {
@@ -276,7 +288,7 @@ it('verifies a pipe before it writes to a serving cluster', async () => {
   await expectData('old');
 });
 
-it('restores the largest member online', async () => {
+it('restores the largest member online', { tags: ['nightly'] }, async () => {
   const member = Buffer.alloc(MAX_MEMBER_BYTES, 'm');
   await redis.zadd('jobs', 7, member);
   await sandbox.json(['backup', 'create', 'large', ...endpoints()]);
