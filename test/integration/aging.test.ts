@@ -17,22 +17,25 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 /** At this small scale, compiled code and the slack of the caches add about as much again. */
 const MAX_BYTES_PER_WRITE = 2 * LOG_INDEX_BYTES_PER_ENTRY;
 
-it.each([
-  'the WAL of one shard',
-  'the WAL of 100 shards',
-  'the log of the memory engine',
-  'the history of batches',
-])('%s keeps no object for each write', async (name) => {
-  const { stdout } =
-    await execa`${process.execPath} --expose-gc --import=tsx test/support/age-storage.ts ${name} ${dir}`;
-  expect(Math.max(...JSON.parse(stdout))).toBeLessThan(MAX_BYTES_PER_WRITE);
-});
+for (const [name, tags] of Object.entries({
+  'the WAL of one shard': [],
+  'the WAL of 100 shards': ['nightly'],
+  'the log of the memory engine': [],
+  'the history of batches': [],
+})) {
+  it(`${name} keeps no object for each write`, { tags }, async () => {
+    const { stdout } =
+      await execa`${process.execPath} --expose-gc --import=tsx test/support/age-storage.ts ${name} ${dir}`;
+    expect(Math.max(...JSON.parse(stdout))).toBeLessThan(MAX_BYTES_PER_WRITE);
+  });
+}
 
 /** A table every six seconds. */
 const TABLES_PER_YEAR = 5_000_000;
 
 it.runIf(HAS_PATCH && process.platform === 'linux')(
   "a year's manifest opens in a third of 512 MiB, also after a full disk",
+  { tags: ['nightly'] },
   async () => {
     const store = await openLevelStore(dir);
     const batch = store.batch();

@@ -8,8 +8,7 @@ import { once } from 'node:events';
 import { mkdir, open, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { ClusterStatus } from '../../src/api/status.js';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { RespClient } from '../redis/support/resp-client.js';
@@ -178,6 +177,7 @@ it('starts on a disk filled by an interrupted compaction', async (test) => {
 });
 
 it('restarts a cluster on a nearly full disk and names the affected nodes', {
+  tags: ['nightly'],
   timeout: 90_000,
 }, async (test) => {
   if (skipReason !== null) return test.skip(skipReason);
@@ -233,14 +233,14 @@ it('delays a move until the target has enough space', {
   await writeFile(file, JSON.stringify({ nodes, replicas: 1 }));
   const cluster = await sandbox.up(['-f', file, '--shards', '1']);
   const on = ['--cluster', cluster.name];
-  const { shards } = await sandbox.json<ClusterStatus>(['status', ...on]);
+  const client = await connectToCluster(cluster);
+  onTestFinished(() => client.close());
+  const { shards } = await client.admin.status();
   // The shard may have started on the small disk.
   const move = (from: number, to: number, ...more: string[]) =>
     sandbox.rkv(['shard', 'move', '1', '--from', `${from}`, '--to', `${to}`, ...on, ...more]);
   if (shards[0]?.leader === 2) expect(await move(2, 1)).toMatchObject({ code: 0 });
-  const client = await connectToCluster(cluster);
   for (let i = 0; i < 60; i++) await client.set(`{one}:${i}`, randomBytes(MIB));
-  await client.close();
   await fillUntil(50 * MIB);
   expect(await move(1, 2, '--no-wait')).toMatchObject({ code: 0 });
   const log = cluster.nodes[1]?.log ?? expect.fail('no node 2');
@@ -251,7 +251,7 @@ it('delays a move until the target has enough space', {
   expect(bavail * bsize).toBeGreaterThan(40 * MIB);
   await freeSpace();
   await waitFor('the shard to move', async () => {
-    const status = await sandbox.json<ClusterStatus>(['status', ...on]);
+    const status = await client.admin.status();
     return status.shards[0]?.members.map(({ node }) => node).join() === '2';
   });
   expect(await sandbox.rkv(['cluster', 'down', ...on])).toMatchObject({ code: 0 });
