@@ -9,7 +9,7 @@ import { freePort } from '../../scripts/lib/free-port.js';
 import { installSubproject } from '../../scripts/lib/subproject.js';
 import { splitAddress } from '../../src/common/address.js';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
-import { PYTHON, REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
+import { PYTHON, PYTHON_REDIS, REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
 import { type Plain, RespClient } from '../redis/support/resp-client.js';
 import { canRun } from '../support/dependencies.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
@@ -18,6 +18,8 @@ const sandbox = useSandbox('all');
 const NAME = 'mymaster';
 const IDS = [1, 2, 3, 4];
 const LONG_MS = 120_000;
+const LIBRARIES = ['ioredis', 'ioredis-detector', 'node-redis', 'redis-py'];
+const JOB_QUEUES = ['bullmq', 'celery', 'celery-results'];
 let cluster: LocalCluster;
 
 const addressOf = (id: number): string => cluster.nodes[id - 1]!.addresses.redis!;
@@ -61,11 +63,130 @@ async function rkv(...args: (string | number)[]): Promise<void> {
   expect(code, stderr).toBe(0);
 }
 
-describe('four nodes', () => {
+function useFourNodes(): void {
   beforeAll(async () => {
     cluster = await sandbox.up(['-n', '4', '--proxied']);
   });
   afterAll(() => rkv('cluster', 'down'));
+}
+
+/** Keeps the clients writing through four faults. The last one drains a node for good. */
+function testFaults(allClients: string[]): void {
+  const acknowledged = new Map(allClients.map((client) => [client, [] as string[]]));
+  const stop = new AbortController();
+  const programs: Promise<unknown>[] = [];
+  let errors = '';
+
+  async function storedBy(client: string, node: number): Promise<string[]> {
+    if (client !== 'celery') return (await call(node, `SMEMBERS written:${client}`)) as string[];
+    const tasks = (await call(node, 'LRANGE backlog 0 -1')) as string[];
+    return tasks.map((task) => JSON.parse(task).headers.id);
+  }
+
+  /** Waits for new writes from the clients, and finds all acknowledged ones through `node`. */
+  async function expectProgress(node: number, clients = allClients): Promise<void> {
+    const check = async (client: string): Promise<void> => {
+      const numbers = acknowledged.get(client)!;
+      const target = numbers.length + 3;
+      await waitFor(`writes of ${client}`, () => numbers.length >= target, LONG_MS);
+      const expected = [...numbers];
+      const missing = async () => {
+        const stored = new Set(await storedBy(client, node));
+        return expected.filter((n) => !stored.has(n));
+      };
+      // BullMQ acknowledges a job before its worker has run it.
+      await expect.poll(missing, { timeout: LONG_MS, message: client }).toEqual([]);
+    };
+    await Promise.all(clients.map(check)).catch((cause) => {
+      throw new Error(`${cause}\n${errors.slice(-5000)}`, { cause });
+    });
+  }
+
+  /** Runs `fault` on the master, which stays broken until the function that it returns is called. */
+  async function survive(
+    fault: (id: number) => Promise<() => unknown>,
+    clients = allClients,
+  ): Promise<void> {
+    const old = await agreedMaster();
+    await expectProgress(old);
+    const repair = await fault(old);
+    try {
+      await expectProgress(await agreedMaster(without(old)), clients);
+    } finally {
+      await repair();
+    }
+    if (clients !== allClients) await expectProgress(await agreedMaster());
+  }
+
+  beforeAll(async () => {
+    const cwd = await installSubproject('test/applications');
+    // The worst case for the first fault: the clients also ask the master first.
+    const master = await agreedMaster();
+    const ports = [master, ...without(master)].map((id) => splitAddress(sentinelOf(id)).port);
+    const workers = allClients.includes('celery-results') ? ['celery-worker'] : [];
+    for (const client of [...allClients, ...workers]) {
+      const command = /celery|py/.test(client)
+        ? [PYTHON, 'sentinel.py']
+        : [process.execPath, 'sentinel.js'];
+      const options = { cwd, cancelSignal: stop.signal, killSignal: 'SIGKILL' } as const;
+      const program = execa({
+        ...options,
+        reject: false,
+        buffer: false,
+      })`${command} ${client} ${ports}`;
+      createInterface(program.stdout).on('line', (n) => acknowledged.get(client)?.push(n));
+      createInterface(program.stderr).on('line', (line) => (errors += `${client}: ${line}\n`));
+      programs.push(program);
+    }
+  });
+  afterAll(async () => {
+    stop.abort();
+    await Promise.all(programs);
+  });
+
+  // A Celery worker has no timeout for its BRPOP, so it waits until the node closes the connection.
+  it('resume after SIGSTOP', () =>
+    survive(
+      async (id) => {
+        const pid = (await sandbox.cluster(cluster.name)).nodes[id - 1]!.pid!;
+        kill(pid, 'SIGSTOP');
+        return () => kill(pid, 'SIGCONT');
+      },
+      allClients.filter((client) => client !== 'celery-results'),
+    ));
+
+  it('resume after kill -9', () =>
+    survive(async (id) => {
+      await rkv('cluster', 'kill', id);
+      return () => rkv('cluster', 'restart', id);
+    }));
+
+  it('resume after a partition', () =>
+    survive(async (id) => {
+      const links = without(id).flatMap((other) => [
+        { from: id, to: other },
+        { from: other, to: id },
+      ]);
+      return partition(links);
+    }));
+
+  it('leave a node that is drained', () =>
+    survive(async (id) => {
+      await rkv('node', 'drain', id);
+      const isIdle = (line: string) => /cmd=(p?subscribe|ping|client)/.test(line);
+      await waitFor('the clients to leave', async () =>
+        String(await call(id, 'CLIENT LIST'))
+          .trim()
+          .split('\n')
+          .filter((line) => line.includes(` laddr=${addressOf(id)} `))
+          .every(isIdle),
+      );
+      return () => undefined;
+    }));
+}
+
+describe('four nodes', () => {
+  useFourNodes();
 
   it.skipIf(!REDIS_SERVER)('replies like Redis Sentinel', async () => {
     const master = await RedisServer.start();
@@ -153,127 +274,14 @@ describe('four nodes', () => {
     }
   });
 
-  describe('client libraries', { skip: !canRun(PYTHON, ['-c', 'import celery, redis']) }, () => {
-    const CLIENTS = [
-      'ioredis',
-      'ioredis-detector',
-      'node-redis',
-      'bullmq',
-      'redis-py',
-      'celery',
-      'celery-results',
-    ];
-    const acknowledged = new Map(CLIENTS.map((client) => [client, [] as string[]]));
-    const stop = new AbortController();
-    const programs: Promise<unknown>[] = [];
-    let errors = '';
+  describe('client libraries', { skip: !PYTHON_REDIS }, () => testFaults(LIBRARIES));
+});
 
-    async function storedBy(client: string, node: number): Promise<string[]> {
-      if (client !== 'celery') return (await call(node, `SMEMBERS written:${client}`)) as string[];
-      const tasks = (await call(node, 'LRANGE backlog 0 -1')) as string[];
-      return tasks.map((task) => JSON.parse(task).headers.id);
-    }
+const hasCelery = canRun(PYTHON, ['-c', 'import celery, redis']);
 
-    /** Waits for new writes from the clients, and finds all acknowledged ones through `node`. */
-    async function expectProgress(node: number, clients = CLIENTS): Promise<void> {
-      const check = async (client: string): Promise<void> => {
-        const numbers = acknowledged.get(client)!;
-        const target = numbers.length + 3;
-        await waitFor(`writes of ${client}`, () => numbers.length >= target, LONG_MS);
-        const expected = [...numbers];
-        const missing = async () => {
-          const stored = new Set(await storedBy(client, node));
-          return expected.filter((n) => !stored.has(n));
-        };
-        // BullMQ acknowledges a job before its worker has run it.
-        await expect.poll(missing, { timeout: LONG_MS, message: client }).toEqual([]);
-      };
-      await Promise.all(clients.map(check)).catch((cause) => {
-        throw new Error(`${cause}\n${errors.slice(-5000)}`, { cause });
-      });
-    }
-
-    /** Runs `fault` on the master, which stays broken until the function that it returns is called. */
-    async function survive(
-      fault: (id: number) => Promise<() => unknown>,
-      clients = CLIENTS,
-    ): Promise<void> {
-      const old = await agreedMaster();
-      await expectProgress(old);
-      const repair = await fault(old);
-      try {
-        await expectProgress(await agreedMaster(without(old)), clients);
-      } finally {
-        await repair();
-      }
-      if (clients !== CLIENTS) await expectProgress(await agreedMaster());
-    }
-
-    beforeAll(async () => {
-      const cwd = await installSubproject('test/applications');
-      // The worst case for the first fault: the clients also ask the master first.
-      const master = await agreedMaster();
-      const ports = [master, ...without(master)].map((id) => splitAddress(sentinelOf(id)).port);
-      for (const client of [...CLIENTS, 'celery-worker']) {
-        const command = /celery|py/.test(client)
-          ? [PYTHON, 'sentinel.py']
-          : [process.execPath, 'sentinel.js'];
-        const options = { cwd, cancelSignal: stop.signal, killSignal: 'SIGKILL' } as const;
-        const program = execa({
-          ...options,
-          reject: false,
-          buffer: false,
-        })`${command} ${client} ${ports}`;
-        createInterface(program.stdout).on('line', (n) => acknowledged.get(client)?.push(n));
-        createInterface(program.stderr).on('line', (line) => (errors += `${client}: ${line}\n`));
-        programs.push(program);
-      }
-    });
-    afterAll(async () => {
-      stop.abort();
-      await Promise.all(programs);
-    });
-
-    // A Celery worker has no timeout for its BRPOP, so it waits until the node closes the connection.
-    it('resume after SIGSTOP', () =>
-      survive(
-        async (id) => {
-          const pid = (await sandbox.cluster(cluster.name)).nodes[id - 1]!.pid!;
-          kill(pid, 'SIGSTOP');
-          return () => kill(pid, 'SIGCONT');
-        },
-        CLIENTS.filter((client) => client !== 'celery-results'),
-      ));
-
-    it('resume after kill -9', () =>
-      survive(async (id) => {
-        await rkv('cluster', 'kill', id);
-        return () => rkv('cluster', 'restart', id);
-      }));
-
-    it('resume after a partition', () =>
-      survive(async (id) => {
-        const links = without(id).flatMap((other) => [
-          { from: id, to: other },
-          { from: other, to: id },
-        ]);
-        return partition(links);
-      }));
-
-    it('leave a node that is drained', () =>
-      survive(async (id) => {
-        await rkv('node', 'drain', id);
-        const isIdle = (line: string) => /cmd=(p?subscribe|ping|client)/.test(line);
-        await waitFor('the clients to leave', async () =>
-          String(await call(id, 'CLIENT LIST'))
-            .trim()
-            .split('\n')
-            .filter((line) => line.includes(` laddr=${addressOf(id)} `))
-            .every(isIdle),
-        );
-        return () => undefined;
-      }));
-  });
+describe('client libraries and job queues', { tags: ['nightly'], skip: !hasCelery }, () => {
+  useFourNodes();
+  testFaults([...LIBRARIES, ...JOB_QUEUES]);
 });
 
 it('works with TLS, a restricted user and another master name', async () => {
