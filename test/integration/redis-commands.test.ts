@@ -90,27 +90,40 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'data commands' : SKIP_REASONS.ser
     return Array.from({ length: count }, () => randomSequence(prng, 80));
   }
 
-  it.each([32, 1024])('match in random sequences with pages of %i bytes', async (pageBytes) => {
-    expect(await compare(inMemory(pageBytes), randomSequences(200, SEED + pageBytes))).toEqual([]);
-  });
+  for (const { inMemoryCount, onNodeCount, tags } of [
+    { inMemoryCount: 40, onNodeCount: 8, tags: [] },
+    { inMemoryCount: 200, onNodeCount: 25, tags: ['nightly'] },
+  ]) {
+    it.each([32, 1024])(
+      `match in ${inMemoryCount} random sequences with pages of %i bytes`,
+      { tags },
+      async (pageBytes) => {
+        const sequences = randomSequences(inMemoryCount, SEED + pageBytes);
+        expect(await compare(inMemory(pageBytes), sequences)).toEqual([]);
+      },
+    );
 
-  it('match in random sequences on a node, in RESP2 and RESP3', async () => {
-    for (const protocol of [2, 3] as const) {
-      const ports = await startSingleNode(sandbox, protocol === 2 ? TINY_PAGES : {});
-      const rkv = await RawClient.connect(ports.redis, protocol);
-      await redis[2].call(['flushall']);
-      for (const sequence of randomSequences(25, SEED + protocol))
-        expect(await compare(rkv, [sequence], protocol)).toEqual([]);
-      rkv.close();
-    }
-  });
+    it(`match in ${onNodeCount} random sequences on a node, in RESP2 and RESP3`, {
+      tags,
+    }, async () => {
+      for (const protocol of [2, 3] as const) {
+        const ports = await startSingleNode(sandbox, protocol === 2 ? TINY_PAGES : {});
+        const rkv = await RawClient.connect(ports.redis, protocol);
+        await redis[2].call(['flushall']);
+        for (const sequence of randomSequences(onNodeCount, SEED + protocol))
+          expect(await compare(rkv, [sequence], protocol)).toEqual([]);
+        rkv.close();
+      }
+    });
+  }
 
-  it.each(TEMPLATES.filter((template) => [...boundarySequences(template)].length > 0))(
-    'match at the boundaries of %s',
-    async (template) => {
+  for (const template of TEMPLATES.filter((each) => [...boundarySequences(each)].length > 0)) {
+    // Each form of a BITFIELD write repeats what SETBIT does at the largest offsets.
+    const tags = /^bitfield .* SET\b/.test(template) ? ['nightly'] : [];
+    it(`match at the boundaries of ${template}`, { tags }, async () => {
       expect(await compare(inMemory(), [...boundarySequences(template)])).toEqual([]);
-    },
-  );
+    });
+  }
 
   it.each([
     ['any scores', 40, (i: number) => (i * 7) % 11],

@@ -75,7 +75,7 @@ describe.skipIf(!REDIS_SERVER)(
       }
     });
 
-    it('matches on a three-node cluster with tiny pages', async () => {
+    it('matches on a three-node cluster with tiny pages', { tags: ['nightly'] }, async () => {
       Object.assign(sandbox.env, TINY_PAGES);
       const cluster = await sandbox.up(['-n', '3']);
       await spreadLeaders(cluster);
@@ -231,7 +231,7 @@ describe.skipIf(!REDIS_SERVER)(
       for (const side of sides) side.close();
     });
 
-    it.each([2, 3] as const)('applies ACL rules in the same way in RESP%i', async (protocol) => {
+    async function compareAclRules(protocol: 2 | 3): Promise<void> {
       const theirs = await RedisServer.start([]);
       onTestFinished(() => theirs.stop());
       const ports = [(await startSingleNode(sandbox)).redis, theirs.port];
@@ -245,7 +245,12 @@ describe.skipIf(!REDIS_SERVER)(
         const [ours, expected] = replies.map(comparableAclReply);
         expect.soft(ours, tokens.join(' ')).toBe(expected);
       }
-    });
+    }
+
+    it('applies ACL rules in the same way in RESP2', { tags: ['nightly'] }, () =>
+      compareAclRules(2),
+    );
+    it('applies ACL rules in the same way in RESP3', () => compareAclRules(3));
 
     it('reports the same arity, flags, keys and categories', async () => {
       // ASKING, WAIT and WAITAOF follow later Redis versions, and subcommands often differ.

@@ -144,9 +144,9 @@ function compareWith(program: string, templates: readonly string[]): void {
     expect(normalize(await theirs(DESCRIBE))).toBe(before);
   }
 
-  it.each([1, 2, 3, 4])(
-    'matches on random commands and exchanges dumps (seed %i)',
-    async (seed) => {
+  for (const seed of [1, 2, 3, 4]) {
+    const tags = seed > 2 ? ['nightly'] : [];
+    it(`matches on random commands and exchanges dumps (seed ${seed})`, { tags }, async () => {
       const random = createPrng(seed);
       for (let run = 0; run < 40; run++) {
         await reset();
@@ -159,8 +159,8 @@ function compareWith(program: string, templates: readonly string[]): void {
         );
         await swapDumps();
       }
-    },
-  );
+    });
+  }
 
   it.each([5, 300, 900, 1500, 5000])('caps a stream with entries of %i bytes', async (bytes) => {
     await expectSame(
