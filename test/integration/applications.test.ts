@@ -31,7 +31,7 @@ it.for(['bullmq', 'rate-limiter-flexible', 'redlock', 'keyv', 'socket.io'])(
   },
 );
 
-it('runs BullMQ and a rate limiter on one shard', async ({ signal }) => {
+it('runs BullMQ and a rate limiter on one shard', { tags: ['nightly'] }, async ({ signal }) => {
   const run = execa({ cwd, cancelSignal: signal });
   const ports = await startCluster('1');
   for (const library of ['bullmq', 'rate-limiter-flexible'])

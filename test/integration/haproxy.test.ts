@@ -96,15 +96,19 @@ it.runIf(hasPrograms)(
   },
 );
 
-it.runIf(hasPrograms)('keeps the majority in service while a shard has no leader', async () => {
-  const cluster = await sandbox.up(['--shards', '3', '--replicas', '1']);
-  const { path, log } = await startHaproxy(cluster);
-  const client = track(new Redis({ path }));
-  await client.ping();
-  await cluster.rkv('cluster', 'kill', '3');
-  await waitFor('the failed check', () => log().includes('node3 is DOWN'));
-  // The read waits for the lost shard for longer than an election timeout.
-  expect((await cluster.rkv('scan', '--timeout', '1500ms')).code).toBe(5);
-  expect(await client.info('replication')).toContain('role:master');
-  expect(log()).not.toMatch(/node[12] is DOWN/);
-});
+it.runIf(hasPrograms)(
+  'keeps the majority in service while a shard has no leader',
+  { tags: ['nightly'] },
+  async () => {
+    const cluster = await sandbox.up(['--shards', '3', '--replicas', '1']);
+    const { path, log } = await startHaproxy(cluster);
+    const client = track(new Redis({ path }));
+    await client.ping();
+    await cluster.rkv('cluster', 'kill', '3');
+    await waitFor('the failed check', () => log().includes('node3 is DOWN'));
+    // The read waits for the lost shard for longer than an election timeout.
+    expect((await cluster.rkv('scan', '--timeout', '1500ms')).code).toBe(5);
+    expect(await client.info('replication')).toContain('role:master');
+    expect(log()).not.toMatch(/node[12] is DOWN/);
+  },
+);

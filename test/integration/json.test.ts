@@ -73,6 +73,8 @@ describe.each([1, 4])('with %i shard(s)', (shards) => {
   const sandbox = useSandbox('all');
   let cluster: LocalCluster;
   let client: Client;
+  /** Before a merge, the cluster with one shard runs only the failover test. */
+  const variant = { tags: shards === 1 ? ['nightly'] : [] };
 
   beforeAll(async () => {
     cluster = await sandbox.up(['--shards', `${shards}`]);
@@ -91,7 +93,7 @@ describe.each([1, 4])('with %i shard(s)', (shards) => {
     return connection;
   }
 
-  it.each([2, 3] as const)('runs every method of node-redis in RESP%i', async (RESP) => {
+  it.each([2, 3] as const)('runs every method of node-redis in RESP%i', variant, async (RESP) => {
     for (const node of [1, 2, 3]) {
       const redis = await createClient({ url: `redis://${address(node)}`, RESP }).connect();
       onTestFinished(() => redis.destroy());
@@ -111,12 +113,14 @@ describe.each([1, 4])('with %i shard(s)', (shards) => {
     expect(stdout).toMatch(version);
   }
 
-  it.skipIf(!PYTHON_REDIS)("runs every method of Debian's redis-py", () => runPython(/^\d/));
-  it.skipIf(!REDIS_PY_PATH)('runs every method of a recent redis-py', () =>
+  it.skipIf(!PYTHON_REDIS)("runs every method of Debian's redis-py", variant, () =>
+    runPython(/^\d/),
+  );
+  it.skipIf(!REDIS_PY_PATH)('runs every method of a recent redis-py', variant, () =>
     runPython(/^[78]\./, { PYTHONPATH: REDIS_PY_PATH }),
   );
 
-  it('copies, renames, restores, scans and expires documents', async () => {
+  it('copies, renames, restores, scans and expires documents', variant, async () => {
     const redis = await open(2);
     // The second text is too long to be stored with its key.
     for (const text of [EXACT, `[${Array(2000).fill(EXACT)}]`]) {
@@ -149,7 +153,7 @@ describe.each([1, 4])('with %i shard(s)', (shards) => {
     expect(found).toEqual(['keys:{a}']);
   });
 
-  it('updates several documents atomically', async () => {
+  it('updates several documents atomically', variant, async () => {
     const redis = await open(3);
     const [a, b] = ['txn:{a}', 'txn:{b}'];
     const transfer = async () => {
@@ -172,7 +176,7 @@ describe.each([1, 4])('with %i shard(s)', (shards) => {
     expect(await redis.call('EVAL', script, 2, a, b)).toBe('10');
   });
 
-  it('reports an update to watches, tracking clients and subscribers', async () => {
+  it('reports an update to watches, tracking clients and subscribers', variant, async () => {
     const [writer, tracker, subscriber] = await Promise.all([open(1), open(2), open(3)]);
     await writer.call('JSON.SET', 'seen', '$', '[]');
     const watch = client.watch({ key: 'seen', initial: true });

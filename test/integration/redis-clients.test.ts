@@ -272,13 +272,16 @@ describe.skipIf(!REDIS_CLI)(REDIS_CLI ? 'redis-cli' : SKIP_REASONS.cli, () => {
 describe.skipIf(!REDIS_BENCHMARK)(
   REDIS_BENCHMARK ? 'redis-benchmark' : SKIP_REASONS.benchmark,
   () => {
-    it('completes its default tests without an error', async () => {
-      const tests = ['-n', '600', '-c', '20', '-r', '1000', '-q'];
+    async function runDefaultTests(requests: number): Promise<void> {
+      const tests = ['-n', `${requests}`, '-c', '20', '-r', '1000', '-q'];
       const output = await runProgram('redis-benchmark', ['-p', `${portOf('redis', 1)}`, ...tests]);
       expect(output).not.toMatch(/error/i);
       for (const name of ['PING_INLINE', 'SET', 'SPOP', 'ZPOPMIN', 'LRANGE_600', 'MSET', 'XADD']) {
         expect(output).toMatch(new RegExp(`${name}.*requests per second`));
       }
-    });
+    }
+
+    it('completes its default tests without an error', () => runDefaultTests(60));
+    it('completes them with 600 requests each', { tags: ['nightly'] }, () => runDefaultTests(600));
   },
 );

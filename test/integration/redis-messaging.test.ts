@@ -80,15 +80,19 @@ describe.skipIf(!hasServer(REDIS_8))('compared with Redis 8', () => {
   const withoutIdleTimes = (transcripts: string[][]): string[] =>
     transcripts.map((lines) => lines.join(' ').replace(/ v :\d{3,}/g, ' v idle'));
 
-  it.each(Object.entries(WAKE_UPS))('ends a wait after %s', async (_title, conversation) => {
-    for (const [ours, protocol] of [
-      [ports, 2],
-      [[oneShardPort], 3],
-    ] as const) {
-      const expected = withoutIdleTimes(await play(conversation, [redis.port], protocol));
-      expect(withoutIdleTimes(await play(conversation, ours, protocol))).toEqual(expected);
-    }
-  });
+  for (const [title, conversation] of Object.entries(WAKE_UPS)) {
+    // These two repeat one wake-up for each command that can cause it.
+    const tags = /^a (replaced stream|removed group)/.test(title) ? ['nightly'] : [];
+    it(`ends a wait after ${title}`, { tags }, async () => {
+      for (const [ours, protocol] of [
+        [ports, 2],
+        [[oneShardPort], 3],
+      ] as const) {
+        const expected = withoutIdleTimes(await play(conversation, [redis.port], protocol));
+        expect(withoutIdleTimes(await play(conversation, ours, protocol))).toEqual(expected);
+      }
+    });
+  }
 
   it.each(Object.entries(NEWER_CONVERSATIONS))('%s', async (_title, conversation) => {
     expect(await play(conversation, ports, 3)).toEqual(await play(conversation, [redis.port], 3));
@@ -129,17 +133,25 @@ describe('pub/sub', () => {
     expect(received).toEqual(numbers(3000));
   });
 
-  it('publishes after earlier pipelined writes, and never for an aborted script', async () => {
+  it('publishes after earlier pipelined writes', async () => {
     const [publisher, subscriber] = [clientOf(1), clientOf(2)];
     await subscriber.subscribe('changed');
     const seen = once(subscriber, 'message').then(([, key]) => clientOf(3).get(key));
-    await expect(
-      publisher.eval("redis.call('publish', 'changed', 'aborted') while true do end", 0),
-    ).rejects.toThrow();
     const pipeline = publisher.pipeline();
     for (const value of numbers(50)) pipeline.set('state', value).get('state');
     await pipeline.publish('changed', 'state').exec();
     expect(await seen).toBe('49');
+  });
+
+  it('never publishes for an aborted script', { tags: ['nightly'] }, async () => {
+    const [publisher, subscriber] = [clientOf(1), clientOf(2)];
+    await subscriber.subscribe('outcome');
+    const first = once(subscriber, 'message');
+    await expect(
+      publisher.eval("redis.call('publish', 'outcome', 'aborted') while true do end", 0),
+    ).rejects.toThrow();
+    await publisher.publish('outcome', 'later');
+    expect(await first).toEqual(['outcome', 'later']);
   });
 
   it('disconnects a subscriber that stops reading', async () => {

@@ -248,7 +248,9 @@ async function callWithRetry(client: RespClient, args: readonly string[]): Promi
 }
 
 describe('expensive commands', () => {
-  it('KEYS, 200,000 arguments and large values cause no election', async () => {
+  it('KEYS, 200,000 arguments and large values cause no election', {
+    tags: ['nightly'],
+  }, async () => {
     const client = await RespClient.connect(address('redis', 1));
     const before = await pinLeaders();
     for (let from = 0; from < 100_000; from += 2000) {

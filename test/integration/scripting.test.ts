@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { EVENT_LOOP_LIMITS } from '../../src/cluster/txn/limits.js';
 import { command, plain } from '../kv/support/memory-keyspace.js';
@@ -77,7 +77,7 @@ it('counts the subscribers on all nodes, with patterns only for PUBLISH', async 
   for (const redis of [one, other]) redis.disconnect();
 });
 
-it('decodes 50,000 similar JSON jobs within the time limit', async () => {
+it('decodes 50,000 similar JSON jobs within the time limit', { tags: ['nightly'] }, async () => {
   const job = (id: number) => JSON.stringify({ args: ['x'.repeat(300)], id: 100_000 + id });
   for (let start = 0; start < 50_000; start += 1000)
     await first.rpush('jobs', ...Array.from({ length: 1000 }, (_, i) => job(start + i)));
@@ -133,18 +133,7 @@ it('scans a page per script call, with cursors that work on any node and outside
   expect(found.sort()).toEqual(keys.sort());
 });
 
-it.each([
-  [
-    'a loop of SCAN and DEL',
-    `local cursor = '0'
-    repeat
-      local page = redis.call('scan', cursor, 'count', 10)
-      if #page[2] > 0 then redis.call('del', unpack(page[2])) end
-      cursor = page[1]
-    until cursor == '0'`,
-  ],
-  ['FLUSHDB', "redis.call('flushdb')"],
-])('empties a database of more keys than a short command can open with %s', async (_, script) => {
+async function expectToEmptyDatabase(script: string): Promise<void> {
   const size = EVENT_LOOP_LIMITS.keys + 1000;
   const redis = connectRedis(0);
   await redis.select(1);
@@ -153,6 +142,19 @@ it.each([
   expect(replies).toEqual([size, null, 'OK', ['kept']].map((reply) => [null, reply]));
   expect(await redis.del('kept')).toBe(1);
   expect(await redis.dbsize()).toBe(0);
+}
+
+describe('a database of more keys than a short command can open', () => {
+  it('is emptied by a loop of SCAN and DEL', { tags: ['nightly'] }, () =>
+    expectToEmptyDatabase(`local cursor = '0'
+      repeat
+        local page = redis.call('scan', cursor, 'count', 10)
+        if #page[2] > 0 then redis.call('del', unpack(page[2])) end
+        cursor = page[1]
+      until cursor == '0'`),
+  );
+
+  it('is emptied by FLUSHDB', () => expectToEmptyDatabase("redis.call('flushdb')"));
 });
 
 it('lists keys atomically with the writes that depend on them', async () => {

@@ -265,7 +265,7 @@ function testAccessControl(): void {
   });
 }
 
-describe.each([1, 4])('%i shard(s)', (shards) => {
+function testCluster(shards: number): void {
   beforeAll(async () => {
     cluster = await startCluster({ shards, timeoutMs: 60_000 });
     token = cluster.env.UPSTASH_REDIS_REST_TOKEN!;
@@ -298,7 +298,10 @@ describe.each([1, 4])('%i shard(s)', (shards) => {
     testClients();
     testAccessControl();
   });
-});
+}
+
+describe('one shard', { tags: ['nightly'] }, () => testCluster(1));
+describe('four shards', () => testCluster(4));
 
 it('runs an unmodified application under `cluster run --secure`', async () => {
   const application =
