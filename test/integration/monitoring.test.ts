@@ -62,10 +62,7 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     basePort = await reserveBasePort();
     const config = readConfig('prometheus.yaml');
     config.global = { scrape_interval: '1s', evaluation_interval: '1s' };
-    const alerts = readConfig('alerts.yaml');
-    for (const rule of alerts.groups[0].rules) if (rule.alert === 'RkvQuorumLost') rule.for = '2s';
-    writeFileSync(sandbox.path('alerts.yaml'), stringify(alerts));
-    config.rule_files = [sandbox.path('alerts.yaml')];
+    config.rule_files = [join(CONFIGS, 'alerts.yaml')];
     config.scrape_configs[0].static_configs[0].targets = cluster.nodes.map(
       ({ addresses }) => addresses.http,
     );
