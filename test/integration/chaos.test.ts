@@ -1,19 +1,16 @@
-/** `rkv chaos` and fault injection against real nodes. */
-import { readFile } from 'node:fs/promises';
+/** `rkv chaos` and fault injection against real nodes. The verified runs are in test/load/chaos.test.ts. */
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { ClusterStatus } from '../../src/api/status.js';
 import { connect } from '../../src/client/connect.js';
 import type { Fault } from '../../src/launcher/fault-injector.js';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
+import { expectHealthy, fetchStatus, isPaused, type Report } from './chaos-support.js';
 import { isAlive, type LocalCluster, useSandbox, waitFor } from './support.js';
-import { connectToCluster, isCaughtUp, startWriters } from './writers.js';
+import { connectToCluster, startWriters } from './writers.js';
 
 const sandbox = useSandbox('all');
 /** Three proxied nodes, shared by the tests. */
 let cluster: LocalCluster;
 beforeAll(async () => {
-  // Speed up the final replica digest comparison.
-  sandbox.env.RKV_DIGEST_EVERY_MS = '2s';
   cluster = await sandbox.up(['-n', '3', '--proxied']);
 });
 
@@ -24,52 +21,6 @@ async function startOwnCluster(args: readonly string[]): Promise<LocalCluster> {
   return own;
 }
 
-interface Report {
-  readonly operations: { readonly ok: number; readonly unknown: number };
-  readonly faults: Readonly<Record<string, { readonly injected: number; readonly hits: number }>>;
-  readonly notServing: string | null;
-  readonly interrupted: boolean;
-  readonly verdict: { readonly kind: string; readonly reasons?: readonly string[] } | null;
-}
-
-const fetchStatus = ({ name }: LocalCluster): Promise<ClusterStatus> =>
-  sandbox.json<ClusterStatus>(['status', '--cluster', name]);
-
-const isPaused = async (pid: number): Promise<boolean> => {
-  const line = await readFile(`/proc/${pid}/stat`, 'latin1').catch(() => ') ?');
-  return line.slice(line.lastIndexOf(')') + 2).startsWith('T');
-};
-
-/** Puts a violation in the failure message, since the history file is deleted after the test. */
-const counterexample = async (history: string, code: number | null): Promise<string> =>
-  code === 8 ? (await sandbox.rkv(['verify', history])).stdout : '';
-
-/** Long enough that a few outages cannot push the rate below what a conclusive verdict needs. */
-const DURATION = '30s';
-
-function expectLinearizable({ verdict, operations }: Report, code: number | null): void {
-  expect({ ...verdict, code }).toEqual({ kind: 'linearizable', code: 0 });
-  expect(operations.ok).toBeGreaterThan(1_000);
-}
-
-const everyKey = async () => (await cluster.rkv('scan')).stdout;
-
-/** Checks that no fault is active and that all replicas are caught up. */
-async function expectHealthy(cluster: LocalCluster): Promise<void> {
-  const { nodes } = await sandbox.cluster(cluster.name);
-  for (const { pid, state } of nodes) {
-    expect(state).toBe('up');
-    expect(await isPaused(pid ?? 0)).toBe(false);
-  }
-  const status = await waitFor('all replicas to catch up', async () => {
-    const now = await fetchStatus(cluster);
-    return isCaughtUp(now) && now;
-  });
-  for (const { faults } of status.nodes) {
-    expect(faults).toEqual({ disk: { kind: 'none' }, clockOffsetMs: 0 });
-  }
-}
-
 describe('a proxied cluster', () => {
   it('proxies the links of nodes that are added later', async () => {
     const cluster = await startOwnCluster(['-n', '1', '--proxied']);
@@ -78,7 +29,7 @@ describe('a proxied cluster', () => {
       expect(added).toMatchObject({ code: 0, stderr: '' });
       expect((await sandbox.cluster(cluster.name)).nodes).toHaveLength(nodes);
     }
-    await expectHealthy(cluster);
+    await expectHealthy(sandbox, cluster);
     const name = { home: sandbox.home, name: cluster.name };
     const links = [1, 2].flatMap((other) => [
       { from: other, to: 3 },
@@ -86,66 +37,12 @@ describe('a proxied cluster', () => {
     ]);
     const cut = injectFault(name, { kind: 'partition', links, clog: false, forMs: 60_000 });
     await waitFor('the others to miss node 3', async () => {
-      const { nodes } = await fetchStatus(cluster);
+      const { nodes } = await fetchStatus(sandbox, cluster);
       return nodes.some(({ id, state }) => id === 3 && state !== 'up');
     });
     await healFaults(name);
     expect((await cut).hits).toBeGreaterThan(0);
-    await expectHealthy(cluster);
-  });
-
-  it('stays linearizable under all faults with resharding', async () => {
-    const keys = await everyKey();
-    const history = sandbox.path('history.jsonl');
-    const args = [
-      'chaos',
-      '--name',
-      cluster.name,
-      '--duration',
-      DURATION,
-      '--seed',
-      '7',
-      '--reshard',
-    ];
-    const result = await sandbox.rkv([...args, '--verify', '--record', history, '--json']);
-    const report = JSON.parse(result.stdout || '{}') as Report;
-    expect(await counterexample(history, result.code)).toBe('');
-    expect(result.stderr).toBe('');
-    expectLinearizable(report, result.code);
-    expect(Object.keys(report.faults)).toHaveLength(6);
-    const lines = (await readFile(history, 'utf8')).trimEnd().split('\n');
-    const parsed = lines.map((line) => JSON.parse(line) as { op?: string; fault?: string });
-    const injected = Object.values(report.faults).reduce((sum, one) => sum + one.injected, 0);
-    expect(parsed.filter(({ fault }) => fault !== undefined)).toHaveLength(injected);
-    expect(new Set(parsed.flatMap(({ op }) => op ?? []))).toEqual(
-      new Set(['get', 'set', 'cas', 'append', 'incr', 'del']),
-    );
-    await expectHealthy(cluster);
-    expect(await everyKey()).toBe(keys);
-  });
-
-  it('stays linearizable through the Redis protocol', async () => {
-    const keys = await everyKey();
-    const history = sandbox.path('history.jsonl');
-    const args = ['chaos', '--name', cluster.name, '--via', 'redis', '--duration', DURATION];
-    const result = await sandbox.rkv([
-      ...args,
-      '--seed',
-      '8',
-      '--verify',
-      '--record',
-      history,
-      '--json',
-    ]);
-    const report = JSON.parse(result.stdout || '{}') as Report & { readonly via: string };
-    expect(await counterexample(history, result.code)).toBe('');
-    expect(result.stderr).toBe('');
-    expect(report.via).toBe('redis');
-    expectLinearizable(report, result.code);
-    const checked = await sandbox.rkv(['verify', history]);
-    expect(checked.code).toBe(0);
-    await expectHealthy(cluster);
-    expect(await everyKey()).toBe(keys);
+    await expectHealthy(sandbox, cluster);
   });
 
   it('ends all faults when a signal ends the run', async () => {
@@ -165,7 +62,7 @@ describe('a proxied cluster', () => {
     chaos.kill('SIGINT');
     expect(await closed).toBe(130);
     expect(JSON.parse(out)).toMatchObject({ interrupted: true, verdict: null });
-    await expectHealthy(cluster);
+    await expectHealthy(sandbox, cluster);
     expect(pids.every(isAlive)).toBe(true);
   });
 });
@@ -214,7 +111,7 @@ describe('an impaired leader', () => {
       }
       await healFaults({ home: sandbox.home, name: cluster.name });
       expect((await faultResult).hits).toBeGreaterThan(0);
-      await expectHealthy(cluster);
+      await expectHealthy(sandbox, cluster);
     } finally {
       await client.close();
     }
@@ -261,7 +158,7 @@ describe('a link that is cut between a leader and a follower', () => {
       } finally {
         await caller.close();
       }
-      await expectHealthy(cluster);
+      await expectHealthy(sandbox, cluster);
     } finally {
       await client.close();
     }
@@ -290,7 +187,7 @@ describe('disk and clock faults', () => {
       expect(table.stdout).toContain('node 1 has fault injection enabled');
       for (const { hits } of await Promise.all(faultResult)) expect(hits).toBeGreaterThan(0);
       await writers.stop();
-      await expectHealthy(cluster);
+      await expectHealthy(sandbox, cluster);
       const failing = inject({ kind: 'disk-error', node: 2, forMs: 4_000 });
       await client.set('k', 'v');
       await waitFor('node 2 to exit and return', async () => {
@@ -304,14 +201,6 @@ describe('disk and clock faults', () => {
       await client.close();
     }
   });
-});
-
-it('stays linearizable with one shard', async () => {
-  const { name } = await startOwnCluster(['--proxied', '--shards', '1']);
-  const args = ['chaos', '--name', name, '--via', 'redis', '--duration', DURATION, '--seed', '8'];
-  const result = await sandbox.rkv([...args, '--verify', '--json']);
-  expect(result.stderr).toBe('');
-  expectLinearizable(JSON.parse(result.stdout) as Report, result.code);
 });
 
 describe('a cluster that is not proxied', () => {
