@@ -48,7 +48,9 @@ async function runTier(tier: string, ...filters: string[]): Promise<void> {
   totals.passed += report.numPassedTests;
   // An import error or an unhandled rejection fails the run without failing any test.
   totals.failed += Math.max(report.numFailedTests, ok ? 0 : 1);
-  totals.skipped += report.numPendingTests + report.numTodoTests;
+  const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);
+  const nightly = tests.filter(({ tags }) => tags.includes('nightly')).length;
+  totals.skipped += report.numPendingTests + report.numTodoTests - nightly;
   for (const { name, startTime, endTime } of report.testResults)
     fileTimes.push({ path: relative('.', name), seconds: (endTime - startTime) / 1000 });
 }
