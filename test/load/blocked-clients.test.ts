@@ -1,4 +1,8 @@
-/** Thousands of blocked clients on all nodes of a real cluster. */
+/**
+ * Thousands of blocked clients on all nodes of a real cluster.
+ *
+ * @module-tag nightly
+ */
 import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { useSandbox } from '../integration/support.js';

@@ -1,4 +1,8 @@
-/** A hostile gRPC client against a real node's session table, at its real limits. */
+/**
+ * A hostile gRPC client against a real node's session table, at its real limits.
+ *
+ * @module-tag nightly
+ */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';

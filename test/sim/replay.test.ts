@@ -24,20 +24,24 @@ async function runTrace(seed: number): Promise<string> {
 }
 
 describe('a seed', () => {
-  it('produces the same trace in two processes, with the balancer enabled', async () => {
+  it('produces the same trace in two processes, with the balancer enabled', {
+    tags: ['nightly'],
+  }, async () => {
     const [first, second] = await Promise.all([runTrace(5), runTrace(5)]);
     expect(first).toMatch(/^seed 5: trace [0-9a-f]{16}, \d+ events$/);
     expect(second).toBe(first);
-  }, 170_000);
+  });
 
   it('produces the same trace in two processes, with long commands', async () => {
     const seed = FIRST_SEED.transactions + 1;
     const [first, second] = await Promise.all([runTrace(seed), runTrace(seed)]);
     expect(first).toMatch(/^seed \d+: trace [0-9a-f]{16}, \d+ events$/);
     expect(second).toBe(first);
-  }, 170_000);
+  });
 
-  it('produces the same swarm trace whichever seeds the process has run before', async () => {
+  it('produces the same swarm trace whichever seeds the process has run before', {
+    tags: ['nightly'],
+  }, async () => {
     const bundlePath = await bundleSimulator();
     onTestFinished(() => rm(bundlePath));
     const hashes = async (seeds: readonly number[]): Promise<Map<number, string>> => {

@@ -34,12 +34,10 @@ const REGRESSION_SEEDS = [
   1_246_609_701, // A new leader copied its lock table before it had applied its log.
   2_000_091_276, // The final operations began while a long command waited for a dropped call.
 ];
-/**
- * Each kind of lasting fault and each role, counted from the first latency seed. In 67, a FLUSHDB once
- * held up the transactions of another database.
- */
-const LATENCY_SEEDS = [1, 2, 8, 9, 15, 67];
-const DAMAGE_SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
+/** Counted from the first latency seed. In 67, a FLUSHDB once held up the transactions of another database. */
+const LATENCY_SEEDS = [1, 67];
+/** With `LATENCY_SEEDS`, these cover each kind of lasting fault and each role. */
+const MORE_LATENCY_SEEDS = [2, 8, 9, 15];
 const COMMIT_SEED_COUNT = 50;
 const COMMIT_SEED_BASE = 1_000_000;
 /** How many transaction seeds, and how many swarm seeds, follow each other seed. */
@@ -116,17 +114,7 @@ describe('the simulator', () => {
     expect(ordinarySeeds).toBeGreaterThanOrEqual(MIN_SEEDS);
   }, 900_000);
 
-  const oneShard = (first: number, length: number) =>
-    Array.from({ length }, (_, i) => first + ONE_SHARD_OFFSET + 1 + i);
-
-  it.each([
-    [
-      'in clusters that start with one shard',
-      [...oneShard(FIRST_SEED.ordinary, 8), ...oneShard(FIRST_SEED.swarm, 40)],
-    ],
-    ['when several stores are damaged', DAMAGE_SEEDS.map((n) => FIRST_SEED.damage + n)],
-    ['under faults that last a minute', LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
-  ])('finds no violation %s', async (_, seeds) => {
+  async function expectNoViolation(seeds: readonly number[]): Promise<void> {
     const outcomes: string[] = [];
     const crash = await runSeeds(file, {
       seeds,
@@ -135,5 +123,25 @@ describe('the simulator', () => {
     });
     expect(crash).toBeNull();
     expect(outcomes).toEqual(seeds.map(() => 'ok'));
-  });
+  }
+
+  const range = (first: number, last: number) =>
+    Array.from({ length: last - first + 1 }, (_, i) => first + i);
+  const oneShard = (ordinary: readonly number[], swarm: readonly number[]) => [
+    ...ordinary.map((n) => FIRST_SEED.ordinary + ONE_SHARD_OFFSET + n),
+    ...swarm.map((n) => FIRST_SEED.swarm + ONE_SHARD_OFFSET + n),
+  ];
+
+  it.each([
+    ['in clusters that start with one shard', oneShard(range(1, 3), range(1, 20))],
+    ['when several stores are damaged', range(1, 12).map((n) => FIRST_SEED.damage + n)],
+    ['under faults that last a minute', LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
+  ])('finds no violation %s', (_, seeds) => expectNoViolation(seeds));
+
+  it.for([
+    ['clusters that start with one shard', oneShard(range(4, 8), range(21, 40))],
+    ['faults that last a minute', MORE_LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
+  ] as const)('finds no violation in more %s', { tags: ['nightly'] }, ([, seeds]) =>
+    expectNoViolation(seeds),
+  );
 });

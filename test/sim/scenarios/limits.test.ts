@@ -356,12 +356,13 @@ describe.each([
       steps,
     ));
 
-  it('survives the limits on size', () =>
+  it('survives the limits on size', { tags: steps === MAX_STEPS ? [] : ['nightly'] }, () =>
     fuzz(
       LIMITS.filter(({ isLarge }) => isLarge),
       2,
       steps,
-    ));
+    ),
+  );
 });
 
 it.for<Wrapper[]>([['pipeline'], ['multi', 'shards']])(
