@@ -147,10 +147,7 @@ async function decodeAll(chunks: AsyncIterable<Buffer>) {
   return all;
 }
 
-it('replays through faults and resharding to exactly the next full backup, with a balanced bank', {
-  tags: ['nightly'],
-  timeout: 400_000,
-}, async () => {
+it('replays through faults and resharding to exactly the next full backup, with a balanced bank', async () => {
   const cluster = await sandbox.up(['-n', '4', '--shards', '2']);
   await spreadLeaders(cluster);
   const client = await connect({
@@ -270,4 +267,4 @@ it('replays through faults and resharding to exactly the next full backup, with 
   expect([...totals.atPoints]).toEqual([0]);
   expect(totals.elsewhere.size).toBeGreaterThan(1);
   expect(replayed).toEqual(expected.keys);
-});
+}, 400_000);

@@ -20,9 +20,7 @@ describe('a data directory', () => {
     expect(other.stderr).toContain('belongs to');
   });
 
-  it('that was wiped is rejected by its peers, which keep serving', {
-    tags: ['nightly'],
-  }, async () => {
+  it('that was wiped is rejected by its peers, which keep serving', async () => {
     const cluster = await sandbox.up();
     const name = ['--name', cluster.name];
     const client = await connectToCluster(cluster);

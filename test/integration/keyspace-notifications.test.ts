@@ -14,7 +14,7 @@ let cluster: LocalCluster;
 
 beforeAll(async () => {
   // An endless script runs until this limit.
-  sandbox.env.RKV_SCRIPT_TIMEOUT_MS = '3s';
+  sandbox.env.RKV_SCRIPT_TIMEOUT_MS = '7s';
   const spec = sandbox.path('cluster.yaml');
   await writeFile(spec, 'nodes: 3\noptions:\n  notifyKeyspaceEvents: Kx\n');
   cluster = await sandbox.up(['-f', spec]);

@@ -156,7 +156,7 @@ describe('three nodes', () => {
   /** Allows for clock slewing and scheduling delays. */
   const SLACK_MS = 1_500;
 
-  it('keeps TTLs correct when a leader clock is off by hours', { tags: ['nightly'] }, async () => {
+  it('keeps TTLs correct when a leader clock is off by hours', async () => {
     const cluster: LocalCluster = await sandbox.up(['--proxied']);
     const at = { home: sandbox.home, name: cluster.name };
     const client = await connectToCluster(cluster);

@@ -112,7 +112,7 @@ describe('three nodes', () => {
   });
 });
 
-describe('five nodes', { tags: ['nightly'] }, () => {
+describe('five nodes', () => {
   it('keeps serving shards with a quorum after two nodes are killed', async () => {
     const cluster = await sandbox.up(['-n', '5']);
     const name = ['--name', cluster.name];

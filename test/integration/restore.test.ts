@@ -164,11 +164,8 @@ it('completes a full restore after an interruption at any step', () =>
 it('completes an online restore that keeps keys after an interruption at any step', () =>
   interruptAtEachStep('online', ['--existing', 'keep'], 'new'));
 
-it(
-  'completes an online restore that replaces keys after an interruption at any step',
-  { tags: ['nightly'] },
-  () => interruptAtEachStep('online', ['--existing', 'replace'], 'old'),
-);
+it('completes an online restore that replaces keys after an interruption at any step', () =>
+  interruptAtEachStep('online', ['--existing', 'replace'], 'old'));
 
 it('refuses an online restore while another is unfinished, until the suggested abort', async () => {
   for (const flags of [[], ['--existing', 'replace']]) {

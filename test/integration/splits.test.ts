@@ -38,10 +38,7 @@ function startCounting(client: Client) {
   };
 }
 
-it('splits shards without errors, lost writes or duplicate increments', {
-  tags: ['nightly'],
-  timeout: 300_000,
-}, async () => {
+it('splits shards without errors, lost writes or duplicate increments', async () => {
   const { name, ...cluster } = await sandbox.up(['--nodes', '3']);
   const client = await connectToCluster({ name, ...cluster });
   await client.set('lasting', 'v', { ttlMs: 3_600_000 });
@@ -87,4 +84,4 @@ it('splits shards without errors, lost writes or duplicate increments', {
   expect(unordered).not.toEqual(sorted);
   expect(unordered.sort()).toEqual(sorted.sort());
   await client.close();
-});
+}, 300_000);
