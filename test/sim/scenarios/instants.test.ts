@@ -113,14 +113,21 @@ describe.for([1, 4])('with %i shards', (shards) => {
     ['short', script],
     ['long', longScript],
   ] as const)('a %s script', ([kind, build]) => {
-    it('finishes although it names its keys by the time, and does not end before that time', async () => {
-      const scenario = await open();
-      const source = "for i = 1, 4 do call('incr', i .. ':' .. now()) end return now()";
-      const time = await scenario.execute(build(source));
-      const later = await scenario.execute(script('return now()'));
-      expect(Number(later)).toBeGreaterThanOrEqual(Number(time));
-      expect(await scenario.execute(script("return call('keys', '1:*')"))).toBe(`1:${time}`);
-    });
+    it.for([
+      ['backdated locks', ''],
+      // Once a range is locked, a lock outside it counts from when it is taken, so the time needs a lead.
+      ['locks that are not backdated', "call('keys', 'other:*')"],
+    ])(
+      'finishes although it names its keys by the time, and does not end before that time, with %s',
+      async ([, prefix]) => {
+        const scenario = await open();
+        const source = `${prefix} for i = 1, 4 do call('incr', i .. ':' .. now()) end return now()`;
+        const time = await scenario.execute(build(source));
+        const later = await scenario.execute(script('return now()'));
+        expect(Number(later)).toBeGreaterThanOrEqual(Number(time));
+        expect(await scenario.execute(script("return call('keys', '1:*')"))).toBe(`1:${time}`);
+      },
+    );
 
     it('finishes although listed keys expire during every run', async () => {
       const scenario = await open(kind === 'short' ? { shortCommandSteps: 2 ** 21 } : {});
