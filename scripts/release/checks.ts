@@ -16,7 +16,7 @@ export interface Check {
 
 export const PART_MINUTES = 20;
 const MUTANTS_PER_PART = 10;
-const NIGHTLY_PARTS = 3;
+const NIGHTLY_PARTS = 5;
 /** The simulator checks its coverage only in a part of at least `MIN_SEEDS_FOR_COVERAGE` seeds. */
 const SEEDS = [
   { kind: 'ordinary', parts: 2, seedsPerPart: 500 },
