@@ -44,6 +44,18 @@ it('refuses the reply that is itself the largest, and evicts nothing', () => {
   expect(evicted).toEqual([]);
 });
 
+it('refuses a reply that ties with the largest user, but not a smaller one', () => {
+  const ask = (size: number) => {
+    // All but the last MiB of both replies fits.
+    const { evicted, reply } = setUp({ memory: 0, disk: 2 * (10 + size - 1) });
+    reply('hog', 10);
+    reply('app', size);
+    return evicted;
+  };
+  expect(ask(9)).toEqual(['hog 10']);
+  expect(() => ask(10)).toThrow('without free disk space');
+});
+
 it('takes half of the disk, whether or not its own files have been measured yet', () => {
   const free = { memory: 20, disk: 40 };
   const { reply } = setUp(free);
