@@ -9,6 +9,7 @@
  * `npx vitest run PATH` runs a file of the first three tiers, with all its tests. Tests that start
  * real nodes run dist/, so build first.
  */
+import module from 'node:module';
 import { defineConfig } from 'vitest/config';
 
 const SMOKE = ['test/integration/smoke.test.ts', 'test/sim/smoke.test.ts'];
@@ -60,12 +61,28 @@ const LOAD = ['test/load/**/*.test.ts'];
  */
 const NIGHTLY = { name: 'nightly', description: 'Runs every night, and not before a merge.' };
 
-/** Simulations allocate many short-lived objects, and keep both cores busy. These flags save 16%. */
+/** Simulations allocate many short-lived objects, and keep both cores busy. These flags save 20%. */
 const SIMULATION_V8_FLAGS = [
   '--min-semi-space-size=128',
   '--max-semi-space-size=128',
   '--single-threaded-gc',
+  '--no-concurrent-recompilation',
+  '--heap-growing-percent=900',
 ];
+
+/**
+ * Vite's module runner calls a getter for each use of an import, which costs a simulation a sixth of
+ * its time. Node.js 22.18 and later can load TypeScript without it.
+ */
+function withNativeImports(execArgv: string[]) {
+  if (!('registerHooks' in module && Reflect.get(process.features, 'typescript')))
+    return { execArgv };
+  const resolver = new URL('test/support/resolve-typescript.mjs', import.meta.url).href;
+  return {
+    execArgv: [...execArgv, '--import', resolver],
+    experimental: { viteModuleRunner: false, nodeLoader: false },
+  };
+}
 
 /** Projects run one at a time, in this order, so that simulations cannot starve real nodes. */
 const PROJECTS = [
@@ -84,12 +101,12 @@ const PROJECTS = [
     setupFiles: ['test/support/property-time-limit.ts'],
   },
   { name: 'smoke', include: SMOKE },
-  { name: 'slow', include: SLOW },
+  { name: 'slow', include: SLOW, ...withNativeImports([]) },
   {
     name: 'simulation',
     include: SIMULATION,
     exclude: [...SMOKE, ...SEEDS],
-    execArgv: SIMULATION_V8_FLAGS,
+    ...withNativeImports(SIMULATION_V8_FLAGS),
   },
   { name: 'seeds', include: SEEDS },
   { name: 'integration', include: INTEGRATION, exclude: SMOKE },
