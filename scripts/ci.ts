@@ -3,7 +3,6 @@
  * Called by .ci/run with a directory for the test reports, one that has the image's `node`, and one
  * that has the newest supported `node`.
  */
-import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { delimiter, join, relative } from 'node:path';
 import { execa } from 'execa';
@@ -20,21 +19,25 @@ const totals = { passed: 0, failed: 0, skipped: 0 };
 const failedScripts: string[] = [];
 const fileTimes: { readonly path: string; readonly seconds: number }[] = [];
 
-async function npmRun(script: string, ...args: string[]): Promise<boolean> {
-  const label = `${script} (Node.js ${execFileSync('node', ['--version']).toString().trim()})`;
+/** An environment whose `node` is the one in `dir`. */
+const withNode = (dir: string): NodeJS.ProcessEnv => ({
+  PATH: `${dir}${delimiter}${process.env.PATH}`,
+});
+
+async function npmRun(env: NodeJS.ProcessEnv, script: string, ...args: string[]): Promise<boolean> {
+  const run = execa({ env, reject: false });
+  const label = `${script} (Node.js ${(await run`node --version`).stdout})`;
   console.log(`Running ${label}`);
-  const { failed } = await execa({ stdio: 'inherit', reject: false })`npm run ${script} -- ${args}`;
+  const { failed } = await run({ stdio: 'inherit' })`npm run ${script} -- ${args}`;
   if (failed) failedScripts.push(label);
   return !failed;
 }
 
-const checks = ['check:types', 'check:lint', 'check:unused'].map((check) => npmRun(check));
-for (const ok of await Promise.all(checks)) totals[ok ? 'passed' : 'failed'] += 1;
-
 /** @param filters - Run only the files whose path contains one of these. */
-async function runTier(tier: string, ...filters: string[]): Promise<void> {
+async function runTier(env: NodeJS.ProcessEnv, tier: string, ...filters: string[]): Promise<void> {
   const path = join(mkdtempSync(join(reportDir, 'report-')), 'results.json');
   const ok = await npmRun(
+    env,
     tier,
     ...filters,
     ...REPORTERS.map((name) => `--reporter=${name}`),
@@ -55,14 +58,15 @@ async function runTier(tier: string, ...filters: string[]): Promise<void> {
     fileTimes.push({ path: relative('.', name), seconds: (endTime - startTime) / 1000 });
 }
 
-await runTier('test', SMOKE_TEST);
-process.env.PATH = `${newestDir}${delimiter}${process.env.PATH}`;
-await runTier('test');
-process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
-await runTier('test', SMOKE_TEST);
+const checks = ['check:types', 'check:lint', 'check:unused'].map((check) => npmRun({}, check));
+// The smoke test leaves much CPU to the checks. Its two runs take turns, because both use default ports.
+await runTier({}, 'test', SMOKE_TEST);
+await runTier(withNode(ltsDir), 'test', SMOKE_TEST);
+for (const ok of await Promise.all(checks)) totals[ok ? 'passed' : 'failed'] += 1;
+await runTier(withNode(newestDir), 'test');
 // This tier starts thousands of processes, which all compile the same modules.
-process.env.NODE_COMPILE_CACHE = join(reportDir, 'compile-cache');
-await runTier('test:integration');
+const NODE_COMPILE_CACHE = join(reportDir, 'compile-cache');
+await runTier({ ...withNode(ltsDir), NODE_COMPILE_CACHE }, 'test:integration');
 
 console.log('Slowest files:');
 fileTimes.sort((a, b) => b.seconds - a.seconds);
