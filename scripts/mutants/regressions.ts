@@ -178,7 +178,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         file: 'test/raftstore/snapshot-manager-abort.test.ts',
         test: 'keeps the data if the stream breaks',
       },
-      { seeds: 40 },
     ],
   },
   {
