@@ -178,6 +178,10 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         file: 'test/raftstore/snapshot-manager-abort.test.ts',
         test: 'keeps the data if the stream breaks',
       },
+      {
+        file: 'test/sim/scenarios/snapshots.test.ts',
+        test: 'keeps it if the stream breaks while the WAL record is being written',
+      },
     ],
   },
   {
