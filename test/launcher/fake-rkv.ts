@@ -14,7 +14,8 @@ async function run(): Promise<void> {
   if (verb === 'cluster' && second === 'supervise') {
     process.exit(await supervise(FAKE_SERVE, probe));
   }
-  const spec = await loadClusterSpec({ env: {}, flags: { name: 't', nodes: 2, ports: 'auto' } });
+  const flags = { name: 't', nodes: 2, basePort: Number(process.env.FAKE_BASE_PORT) };
+  const spec = await loadClusterSpec({ env: {}, flags });
   const result = await up({
     spec,
     home: process.env.RKV_HOME ?? '',

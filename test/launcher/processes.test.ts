@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdir, mkdtemp, readlink, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { identifyProcess, isAlive } from '../../src/common/platform.js';
@@ -16,6 +17,7 @@ import {
 } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import type { ClusterView } from '../../src/launcher/view.js';
+import { releaseBasePort, reserveBasePort } from '../integration/support.js';
 import { misbehave, TestHome, waitUntil } from './support.js';
 
 /** Holds fake-rkv.ts as a bundle, so that its many processes need not load TypeScript. */
@@ -45,7 +47,10 @@ afterAll(() => rm(bundleDir, { recursive: true }));
 let home: TestHome;
 /** The directory from which `rkv` is run. */
 let workingDir: string;
+/** Another test could take an ephemeral port while the cluster is stopped. */
+let basePort: number;
 beforeEach(async () => {
+  basePort = await reserveBasePort();
   home = await TestHome.create();
   workingDir = join(home.path, 'caller');
   await mkdir(workingDir);
@@ -53,6 +58,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await down(cluster(), false).catch(() => undefined);
   await home.dispose();
+  releaseBasePort(basePort);
 });
 
 const cluster = () => ({ home: home.path, name: 't' });
@@ -60,7 +66,7 @@ const cluster = () => ({ home: home.path, name: 't' });
 function start(...args: string[]): ChildProcess {
   return spawn(process.execPath, [join(bundleDir, 'fake-rkv.mjs'), 'up', ...args], {
     cwd: workingDir,
-    env: { ...process.env, RKV_HOME: home.path },
+    env: { ...process.env, RKV_HOME: home.path, FAKE_BASE_PORT: `${basePort}` },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
 }
@@ -72,6 +78,7 @@ async function firstLine(child: ChildProcess): Promise<{ kind: string; view: Clu
     text += String(chunk);
     if (text.includes('\n')) break;
   }
+  if (text === '') throw new Error(`\`up\` failed: ${await readText(child.stderr!)}`);
   const [kind, ...json] = text.trim().split(' ');
   return { kind: kind ?? '', view: JSON.parse(json.join(' ')) as ClusterView };
 }
