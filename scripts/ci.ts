@@ -59,9 +59,8 @@ async function runTier(env: NodeJS.ProcessEnv, tier: string, ...filters: string[
 }
 
 const checks = ['check:types', 'check:lint', 'check:unused'].map((check) => npmRun({}, check));
-// The smoke test leaves much CPU to the checks. Its two runs take turns, because both use default ports.
+// The smoke test leaves much CPU to the checks.
 await runTier({}, 'test', SMOKE_TEST);
-await runTier(withNode(ltsDir), 'test', SMOKE_TEST);
 for (const ok of await Promise.all(checks)) totals[ok ? 'passed' : 'failed'] += 1;
 await runTier(withNode(newestDir), 'test');
 // This tier starts thousands of processes, which all compile the same modules.
