@@ -22,7 +22,7 @@ async function startOwnCluster(args: readonly string[]): Promise<LocalCluster> {
 }
 
 describe('a proxied cluster', () => {
-  it('proxies the links of nodes that are added later', async () => {
+  it('proxies the links of nodes that are added later', { tags: ['nightly'] }, async () => {
     const cluster = await startOwnCluster(['-n', '1', '--proxied']);
     for (const nodes of [2, 3]) {
       const added = await cluster.rkv('node', 'add');

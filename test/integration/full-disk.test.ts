@@ -223,6 +223,7 @@ it('restarts a cluster on a nearly full disk and names the affected nodes', {
 });
 
 it('delays a move until the target has enough space', {
+  tags: ['nightly'],
   timeout: 90_000,
 }, async (test) => {
   if (skipReason !== null) return test.skip(skipReason);

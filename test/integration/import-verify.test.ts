@@ -211,8 +211,9 @@ describe.skipIf(!HAS_SERVERS)('while following', () => {
     );
 
   for (const version of ['6.2', '8.8']) {
-    const tags = version === '6.2' ? ['nightly'] : [];
-    it(`tells differences from the writes of a busy Redis ${version}`, { tags }, async () => {
+    it(`tells differences from the writes of a busy Redis ${version}`, {
+      tags: ['nightly'],
+    }, async () => {
       const { redis, url } = await startRedis(version);
       await run(redis, STREAM, 'quiet');
       await run(

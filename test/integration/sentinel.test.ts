@@ -145,7 +145,7 @@ function testFaults(allClients: string[]): void {
   });
 
   // A Celery worker has no timeout for its BRPOP, so it waits until the node closes the connection.
-  it('resume after SIGSTOP', () =>
+  it('resume after SIGSTOP', { tags: ['nightly'] }, () =>
     survive(
       async (id) => {
         const pid = (await sandbox.cluster(cluster.name)).nodes[id - 1]!.pid!;
@@ -153,7 +153,8 @@ function testFaults(allClients: string[]): void {
         return () => kill(pid, 'SIGCONT');
       },
       allClients.filter((client) => client !== 'celery-results'),
-    ));
+    ),
+  );
 
   it('resume after kill -9', () =>
     survive(async (id) => {
@@ -284,7 +285,7 @@ describe('client libraries and job queues', { tags: ['nightly'], skip: !hasCeler
   testFaults([...LIBRARIES, ...JOB_QUEUES]);
 });
 
-it('works with TLS, a restricted user and another master name', async () => {
+it('works with TLS, a restricted user and another master name', { tags: ['nightly'] }, async () => {
   sandbox.env.RKV_SENTINEL_MASTER_NAME = 'shop';
   cluster = await sandbox.up(['--secure', '-n', '3', '--shards', '1']);
   expect(cluster).toMatchObject({ sentinelMasterName: 'shop' });

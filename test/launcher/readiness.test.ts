@@ -23,7 +23,7 @@ afterEach(() => home.dispose());
 
 const nodeStates = async () => (await home.status()).nodes.map(({ state }) => state);
 
-it('retains no promise of a finished wait', async () => {
+it('retains no promise of a finished wait', { tags: ['nightly'] }, async () => {
   await home.up({});
   const waits = 50;
   async function promisesAfterWaits(): Promise<number> {

@@ -186,10 +186,9 @@ describe('before login', () => {
     ping: () => frame(6, 0, 0, Buffer.alloc(8)),
     settings: () => frame(4, 0, 0, EMPTY),
     continuation: (id) => (id === 1 ? frame(1, 0, 1, headers) : frame(9, 0, 1, EMPTY)),
-    'unknown frame': () => frame(0x77, 0, 0, Buffer.alloc(100)),
   };
 
-  it.each(Object.entries(floods))('closes a connection that sends a %s flood', async (_, next) => {
+  async function expectClosed(next: (stream: number) => Buffer): Promise<void> {
     const { node, connect } = await start();
     const socket = net.connect(Number(node.address.split(':')[1]), '127.0.0.1');
     socket.on('error', () => undefined).resume();
@@ -205,7 +204,15 @@ describe('before login', () => {
       );
     }
     expect(await (await connect()).call(CHECK)).toBe(status.OK);
-  });
+  }
+
+  it.each(Object.entries(floods))('closes a connection that sends a %s flood', (_, next) =>
+    expectClosed(next),
+  );
+
+  it('closes a connection that sends a flood of unknown frames', { tags: ['nightly'] }, () =>
+    expectClosed(() => frame(0x77, 0, 0, Buffer.alloc(100))),
+  );
 });
 
 describe('after login', () => {

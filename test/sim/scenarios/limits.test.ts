@@ -356,7 +356,7 @@ describe.each([
       steps,
     ));
 
-  it('survives the limits on size', { tags: steps === MAX_STEPS ? [] : ['nightly'] }, () =>
+  it('survives the limits on size', { tags: ['nightly'] }, () =>
     fuzz(
       LIMITS.filter(({ isLarge }) => isLarge),
       2,
