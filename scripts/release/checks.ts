@@ -42,7 +42,7 @@ const outputLines = (script: string, flag: string): string[] =>
     .split('\n');
 
 const tiers = (): Check[] => [
-  { name: 'tiers/ci', command: '.ci/run', minutes: 60 },
+  { name: 'tiers/ci', command: '.ci/run', minutes: 45 },
   ...numbered(NIGHTLY_PARTS, (part) => ({
     name: `tiers/nightly-${part}`,
     command: `npm run test:nightly -- --shard ${part}/${NIGHTLY_PARTS}`,
