@@ -145,9 +145,9 @@ jobBytesPerSecond: 20 MiB/s
 # a size from 0 to 1024 GiB · --memory · RKV_MEMORY
 memory: 0
 
-# Reject writes that add data (error FULL) when free disk space is below this.
-# a size from 0 to 1024 GiB · --disk-reserve-bytes · RKV_DISK_RESERVE_BYTES
-diskReserveBytes: 256 MiB
+# Reject writes that add data (error FULL) when free disk space is below this. auto is 256 MiB, or 5% of the data on disk if that is more.
+# a size from 0 to 1024 GiB, or auto · --disk-reserve-bytes · RKV_DISK_RESERVE_BYTES
+diskReserveBytes: auto
 
 # Maximum client connections per API, shared fairly among users once reached. Reduced if the open-file limit is too low.
 # an integer from 1 to 1000000 · dynamic · --max-connections · RKV_MAX_CONNECTIONS

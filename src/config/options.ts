@@ -51,8 +51,6 @@ export function deriveLimits(options: OptionValues) {
     writeStallBytes: Math.min(16 * MIB, 4 * options.flushBytes),
     /** The size of a LevelDB memtable. Up to two exist at a time. */
     levelWriteBufferBytes: 8 * MIB,
-    /** The part of the disk reserve that is held in a file, and released when the disk fills up. */
-    ballastBytes: Math.min(32 * MIB, Math.floor(options.diskReserveBytes / 4)),
   };
 }
 

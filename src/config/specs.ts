@@ -195,8 +195,12 @@ export const OPTION_SPECS = {
       "320MiB. 0 means 90% of the container's limit, or 1536MiB without one.",
   },
   diskReserveBytes: {
-    ...size(256 * MIB, { min: 0, max: 1024 * GIB }),
-    help: 'Reject writes that add data (error FULL) when free disk space is below this.',
+    type: 'int',
+    unit: 'bytes',
+    default: 'auto',
+    min: 0,
+    max: 1024 * GIB,
+    help: 'Reject writes that add data (error FULL) when free disk space is below this. auto is 256 MiB, or 5% of the data on disk if that is more.',
   },
   digestEveryMs: {
     ...duration(10_000, { min: 100, max: HOUR }),

@@ -212,8 +212,8 @@ export type Operation =
 export interface OperationResults {
   lock: {
     readonly logTime: EpochMs;
-    /** Set if the leader's free disk space is below the reserve. */
-    readonly isDiskLow?: true;
+    /** The leader's disk space. Set if it is below the reserve, and for a long command. */
+    readonly disk?: { readonly isLow: boolean; readonly spareBytes: number };
     readonly grant: {
       readonly token: string;
       /** The shard's revision. */

@@ -3,6 +3,7 @@
 import { RkvError } from '../api/errors.js';
 import { MetadataState } from '../cluster/metadata/metadata-state.js';
 import { META_GROUP } from '../shard/ids.js';
+import type { StoreTables } from '../storage/engine/ordered-store.js';
 import { planCluster } from './bootstrap-plan.js';
 import type { NodeContext } from './context.js';
 import { monitorNodeDiskSpace, type NodeDiskSpace } from './disk-space.js';
@@ -25,13 +26,16 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
   checkNeedsNoRecovery(context);
 
   // This comes first because, on a full disk, it frees the space that opening the store needs.
-  const diskSpace = await monitorNodeDiskSpace(context);
+  let tables: StoreTables | undefined;
+  const diskSpace = await monitorNodeDiskSpace(context, () => tables?.diskBytes() ?? 0);
   context.closers.push(async () => diskSpace.stop());
 
   // If the store is known to be damaged, `prepareStore` may replace it with an empty one.
   const options = await prepareStore(context, storageOptions(context));
-  const storage = await openStorage(options);
+  const storage = await openStorage({ ...options, disk: diskSpace.monitor });
   context.closers.push(() => storage.close());
+  tables = storage.state.tables;
+  await diskSpace.monitor?.check();
 
   await recordBoot(context, storage);
   return { storage, diskSpace, meta: await loadMetadata(context, storage) };

@@ -424,7 +424,7 @@ function createRaftStore(
     lostReplicas: formerReplicasByGroup(dataDir.identity),
     seed: context.environment.random(0xffff_ffff),
     freeDiskBytes: () => diskSpace.availableBytes() ?? Infinity,
-    spareBytes: (shrinksData) => diskSpace.spareBytes(shrinksData),
+    headroomBytes: (shrinksData) => diskSpace.headroomBytes(shrinksData),
     clusterVersion: () => meta.clusterVersion,
     peerVersion: (peer) => Math.min(maxClusterVersion(context), maxVersions.get(peer) ?? 0),
     usesLeases: () => usesLeases(liveOptions.values, meta.bootstrapVersion),

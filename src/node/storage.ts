@@ -5,6 +5,7 @@ import type { Identity } from '../cluster/membership/identity-file.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { LatencyHistogram } from '../common/metrics.js';
 import type { Options } from '../config/options.js';
+import type { DiskSpace } from '../storage/disk-space.js';
 import { levelBinary } from '../storage/engine/level-binary.js';
 import {
   type OrderedStore,
@@ -35,6 +36,8 @@ export interface StorageOptions {
   readonly environment: Environment;
   readonly logger: Logger;
   readonly hooks: NodeStateHooks;
+  /** The free space on the data directory's disk, if it is monitored. */
+  readonly disk?: DiskSpace | undefined;
   /** Bootstrap is incomplete, so a WAL without a store is an interrupted start, not data loss. */
   readonly isBootstrapping: boolean;
   /** The store was set aside during this start, so it is expected to be empty. */
@@ -153,6 +156,7 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     store,
     clock: environment.clock,
     hooks,
+    disk: request.disk,
     flushBytes: options.flushBytes,
     flushAgeMs: options.flushAgeMs,
     writeStallBytes: options.writeStallBytes,

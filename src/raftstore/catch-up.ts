@@ -21,6 +21,11 @@ const QUOTA_SECONDS = 0.25;
 export const FREE_DISK_SHARE = 1 / 4;
 /** The WAL can need this many bytes on disk per byte of retained log. */
 const WAL_SPACE_AMPLIFICATION = 2;
+/**
+ * The least allowance while a peer has no room for a snapshot, in windows of appends in flight. A follower
+ * gets a quarter of it, which is twice the lag at which `ShardSpace` refuses writes.
+ */
+const LOW_PEER_WINDOWS = 12;
 /** A follower that is silent for less than this keeps the log that follows its snapshot. */
 const ABSENT_AFTER_MS = 10_000;
 /** The log's growth is averaged over about as long as the snapshot of a large shard takes. */
@@ -169,8 +174,10 @@ export class CatchUp {
   }
 
   #updateGroups(): void {
-    const { limits, wal, freeDiskBytes } = this.#context;
+    const { limits, wal, freeDiskBytes, heartbeats } = this.#context;
     const allowance = this.#fullAllowance(freeDiskBytes());
+    if (heartbeats.isAnyPeerLow)
+      allowance.bytes = Math.max(allowance.bytes, LOW_PEER_WINDOWS * limits.maxInflightBytes);
     const lagging: Replica[] = [];
     for (const throttle of this.#throttles.values()) throttle.lagBytes = 0;
     // The log after a snapshot gets its allowance first, or the snapshot would be repeated.

@@ -22,7 +22,7 @@ export class NodeHealth {
   setDiskSpace(level: DiskSpaceLevel): void {
     this.#diskSpace = level;
     const low = this.diskSpaceLow;
-    this.#options.store.setDiskLow(low);
+    if (low) this.#options.store.releaseSpace();
     this.#options.wal.setDiskLow(low);
   }
 

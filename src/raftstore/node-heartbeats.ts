@@ -36,6 +36,8 @@ export class NodeHeartbeats {
   readonly #lastSeenAt = new Map<NodeId, number>();
   readonly #ineligible = new Set<NodeId>();
   readonly #slow = new Set<NodeId>();
+  /** Of the peers that are low on disk space. A node that goes down keeps its last value. */
+  readonly #spareDiskBytes = new Map<NodeId, number>();
   #cordoned = NO_NODES;
   readonly #behindGroups = new Map<NodeId, NodeHeartbeat['behindGroups']>();
   /** For nodes that are down, the time at which they were last seen. */
@@ -194,6 +196,15 @@ export class NodeHeartbeats {
     return this.#context.health.isEligible && this.quorumAlive;
   }
 
+  /** The `NodeState.spareDiskBytes` of a peer that last reported low disk space. Otherwise infinite. */
+  spareDiskBytes(peer: NodeId): number {
+    return this.#spareDiskBytes.get(peer) ?? Infinity;
+  }
+
+  get isAnyPeerLow(): boolean {
+    return this.#peers.some((peer) => this.#spareDiskBytes.has(peer));
+  }
+
   /** `Replica.isBehind` of a peer's replica, as of that peer's last heartbeat. */
   isBehind(peer: NodeId, group: GroupId): boolean {
     return this.#behindGroups.get(peer)?.includes(group) ?? false;
@@ -288,6 +299,8 @@ export class NodeHeartbeats {
     else this.#ineligible.delete(from);
     if (heartbeat.slow) this.#slow.add(from);
     else this.#slow.delete(from);
+    if (heartbeat.spareDiskBytes === undefined) this.#spareDiskBytes.delete(from);
+    else this.#spareDiskBytes.set(from, heartbeat.spareDiskBytes);
     this.#behindGroups.set(from, heartbeat.behindGroups);
     const { clusterClock } = this.#context;
     clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
@@ -374,7 +387,7 @@ export class NodeHeartbeats {
 
   #send(peers: Iterable<NodeId>, includeLeadership: boolean): void {
     if (this.#timer === null) return;
-    const { clusterClock } = this.#context;
+    const { clusterClock, health, store } = this.#context;
     const heartbeat: NodeHeartbeat = {
       node: this.#context.node,
       wallMs: clusterClock.referenceTime(),
@@ -383,6 +396,7 @@ export class NodeHeartbeats {
       ledGroups: includeLeadership ? this.#ledGroups() : null,
       ...(this.#isEligible ? {} : { ineligible: true as const }),
       ...(this.isSlow(this.#context.node) ? { slow: true as const } : {}),
+      ...(health.diskSpaceLow ? { spareDiskBytes: store.spareDiskBytes } : {}),
     };
     for (const peer of peers) this.#context.transport.heartbeat(peer, heartbeat);
     this.#context.transport.flush();

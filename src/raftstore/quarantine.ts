@@ -101,6 +101,8 @@ export class Quarantine {
   admitMessage(group: GroupId, kind: Message['kind']): boolean {
     if (kind !== 'append' || this.#context.health.acceptsAppends) return true;
     this.#droppedAppends.add(group);
+    // The append may hold deletes, for which the ballast's space is meant.
+    void this.#context.store.makeRoom();
     return false;
   }
 

@@ -32,6 +32,7 @@ import type { ReplicaObserver } from './replica/types.js';
 import { ReplicaFactory } from './replica-factory.js';
 import { ReplicaLifecycle } from './replica-lifecycle.js';
 import { Scheduler } from './scheduler.js';
+import { ShardSpace } from './shard-space.js';
 import { SnapshotManager } from './snapshot-manager.js';
 import { SplitManager } from './split-manager.js';
 import { Ticker } from './ticker.js';
@@ -62,6 +63,7 @@ export class RaftStore {
   readonly #electionLog: ElectionLog;
   readonly #promises: VotePromises;
   readonly #context: RaftStoreContext;
+  readonly #shardSpace: ShardSpace;
   readonly #preferredLeaders: PreferredLeaders;
   readonly #campaigns: EagerCampaigns;
   readonly #reconciler: PlacementReconciler;
@@ -106,6 +108,7 @@ export class RaftStore {
     this.quarantine = new Quarantine(context);
     this.consistency = new ConsistencyChecker(context, this.quarantine);
     this.catchUp = new CatchUp(context);
+    this.#shardSpace = new ShardSpace(context);
     this.followerAcks = new FollowerAcks(context);
     this.snapshots = new SnapshotManager(context, this.quarantine, this.catchUp);
     this.repair = new LeaderlessRepair(context, this.snapshots);
@@ -227,6 +230,7 @@ export class RaftStore {
     this.mergeApplier.onTick();
     this.snapshots.onTick();
     this.catchUp.onTick(now);
+    this.#shardSpace.onTick();
     this.#electionLog.onTick(now);
     this.#promises.prune(this.replicas);
   }

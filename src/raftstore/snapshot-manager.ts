@@ -316,8 +316,8 @@ export class SnapshotSpaceGuard {
   async admit(bytes: number): Promise<void> {
     if (this.#bytesUntilCheck <= 0) {
       const shrinks = 2 * (this.#receivedBytes + this.#remainingBytes) < this.#replacedBytes;
-      const spareBytes = await this.#context.spareBytes(shrinks);
-      if (spareBytes < this.#remainingBytes * this.#compressionRatio) {
+      const headroomBytes = await this.#context.headroomBytes(shrinks);
+      if (headroomBytes < this.#remainingBytes * this.#compressionRatio) {
         await sleep(this.#context.clock, REJECT_DELAY_MS);
         throw new RkvError(
           'FULL',

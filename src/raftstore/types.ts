@@ -126,7 +126,7 @@ export interface RaftStoreOptions {
    * Measures the bytes that can be written before disk space becomes critical or, if `shrinks` is
    * set, before the disk is too full to reclaim space.
    */
-  readonly spareBytes: (shrinks: boolean) => Promise<number>;
+  readonly headroomBytes: (shrinks: boolean) => Promise<number>;
   /** Free disk space above the reserve, as of the last periodic check. */
   readonly freeDiskBytes: () => number;
   /** The highest version that every node in the cluster supports. */

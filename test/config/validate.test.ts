@@ -73,7 +73,6 @@ it('derives consistent limits from any valid options', () => {
       expect(2 * limits.frameBytes).toBeLessThanOrEqual(options.segmentBytes);
       expect(options.flushBytes).toBeLessThanOrEqual(limits.writeStallBytes);
       expect(options.logBytesPerGroup).toBeLessThanOrEqual(limits.snapshotLogBytes);
-      expect(2 * limits.ballastBytes).toBeLessThanOrEqual(options.diskReserveBytes);
       // Otherwise a batch lost from LevelDB's two log files could go undetected.
       expect(2 * (limits.levelWriteBufferBytes + limits.writeStallBytes)).toBeLessThanOrEqual(
         LOSS_DETECTION_WINDOW_BYTES,

@@ -2,57 +2,26 @@
  * On a full disk, a node rejects growth, keeps serving, and recovers when space is freed. These
  * tests need permission to mount a tmpfs.
  */
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, open, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { RespClient } from '../redis/support/resp-client.js';
-import { skipUnlessCi } from '../support/dependencies.js';
 import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
+import { MIB, Volume } from './volumes.js';
 import { connectToCluster } from './writers.js';
 
-const run = promisify(execFile);
-const MIB = 1024 * 1024;
-const DISK_MIB = 512;
-
 const sandbox = useSandbox('each');
+let volume: Volume;
 let disk: string;
-let skipReason: string | null = null;
-beforeEach(async () => {
-  disk = sandbox.path('disk');
-  await mkdir(disk);
-  skipReason = await run('mount', ['-t', 'tmpfs', '-o', `size=${DISK_MIB}m`, 'tmpfs', disk]).then(
-    () => null,
-    (error: Error) => skipUnlessCi(`no file system could be mounted: ${error.message.trim()}`),
-  );
+beforeEach(async (test) => {
+  volume = await Volume.mount(test, sandbox.path('disk'), 'tmpfs', 512);
+  disk = volume.dir;
 });
-afterEach(async () => {
-  if (skipReason === null) await run('umount', ['-l', disk]);
-});
-
-/** Fills the disk until `freeBytes` remain. */
-async function fillUntil(freeBytes: number): Promise<void> {
-  const file = await open(join(disk, 'filler'), 'a');
-  const chunk = Buffer.alloc(MIB / 4);
-  try {
-    for (;;) {
-      const { bavail, bsize } = await statfs(disk);
-      const excess = bavail * bsize - freeBytes;
-      if (excess <= 0) return;
-      await file.appendFile(chunk.subarray(0, Math.min(excess, chunk.length)));
-    }
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
-  } finally {
-    await file.close();
-  }
-}
-const freeSpace = () => rm(join(disk, 'filler'));
+afterEach(() => volume?.unmount());
 
 async function serve(reserveMib = 64) {
   const child = sandbox.start([
@@ -91,16 +60,14 @@ const waitUntilFull = (client: Client) =>
 const waitUntilWritable = (client: Client) =>
   waitFor('growth to be taken', setReturns(client, 'OK'));
 
-it('accepts writes again after keys are deleted', async (test) => {
-  if (skipReason !== null) return test.skip(skipReason);
+it('accepts writes again after keys are deleted', async () => {
   const reserveMib = 128;
-  const ballastMib = reserveMib / 4;
   const node = await serve(reserveMib);
   const keys = Array.from({ length: 80 }, (_, i) => `{one}:${i}`);
   for (const key of keys) await node.client.set(key, randomBytes(MIB));
   await waitFor('growth to be refused', async () => {
-    // Refill on each attempt, because WAL compaction frees space. The ballast counts as free.
-    await fillUntil((reserveMib - ballastMib - 4) * MIB);
+    // Refill on each attempt, because WAL compaction frees space.
+    await volume.fillUntil((reserveMib - 4) * MIB);
     return (await trySet(node.client)) === 'FULL';
   });
   // Less than half of the data, but enough to clear the reserve even after a new WAL segment.
@@ -114,14 +81,14 @@ it('accepts writes again after keys are deleted', async (test) => {
 
 it('serves reads and deletes below the reserve, and recovers automatically', {
   timeout: 90_000,
-}, async (test) => {
-  if (skipReason !== null) return test.skip(skipReason);
+}, async () => {
   let node = await serve();
   for (let i = 0; i < 20; i++) await node.client.set(`k${i}`, 'x'.repeat(10_000));
   // In one shard, so that deleting them takes a single log entry.
   const many = Array.from({ length: 2_000 }, (_, i) => `{many}:${i}`);
-  await node.client.mset(many.map((key) => [key, 'x']));
-  await fillUntil(40 * MIB);
+  const others = many.map((key) => `${key}:other`);
+  await node.client.mset([...many, ...others].map((key) => [key, 'x']));
+  await volume.fillUntil(40 * MIB);
   await waitUntilFull(node.client);
   const result = await sandbox.rkv(['set', 'a', 'b', '--endpoints', node.grpc, '--timeout', '1s']);
   expect([result.code, result.stdout], result.stderr).toEqual([5, '']);
@@ -129,44 +96,49 @@ it('serves reads and deletes below the reserve, and recovers automatically', {
   expect((await node.client.get('k3'))?.value.length).toBe(10_000);
   expect(await node.client.del('k4')).toBe(true);
   expect(await node.client.get('k4')).toBeNull();
-  await freeSpace();
+  await volume.removeFiller();
   await waitUntilWritable(node.client);
 
-  // The WAL is preallocated, so the store hits ENOSPC and the node exits with 5. The delete forces
-  // that, but a flush of earlier writes may stop the node before the delete is acknowledged.
-  await fillUntil(0);
-  const possibleCounts = await node.client.mdel(many).then(
+  // With no space at all, the node deletes its ballast file in order to store the deletes.
+  const ballast = join(disk, 'data/ballast');
+  await waitFor('the ballast', async () => (await stat(ballast)).size >= 40 * MIB);
+  await volume.fillUntil(0);
+  expect(await node.client.mdel(many)).toBe(many.length);
+  await waitFor('the ballast to be deleted', () => node.output().includes('deleted the ballast'));
+  expect(await trySet(node.client)).toBe('FULL');
+
+  // If another program takes that space too, the store fails. The WAL is preallocated, and loses nothing.
+  await volume.fillUntil(0);
+  const possibleCounts = await node.client.mdel(others).then(
     () => [0],
-    () => [0, many.length],
+    () => [0, others.length],
   );
   expect(await node.ended, node.output()).toBe(5);
   await node.client.close();
-  // Deleting the ballast file gives the restart room to work.
+  await volume.removeFiller();
   node = await serve();
   expect((await node.client.get('k6'))?.value.length).toBe(10_000);
   expect(await node.client.get('k4')).toBeNull();
   expect((await node.client.get('new'))?.value.toString()).toBe('value');
-  expect(possibleCounts).toContain(await node.client.exists(many));
-  expect(await trySet(node.client)).toBe('FULL');
-  await freeSpace();
+  expect(await node.client.exists(many)).toBe(0);
+  expect(possibleCounts).toContain(await node.client.exists(others));
   await waitUntilWritable(node.client);
   await node.client.close();
   node.child.kill('SIGTERM');
   expect(await node.ended).toBe(0);
 });
 
-it('starts on a disk filled by an interrupted compaction', async (test) => {
-  if (skipReason !== null) return test.skip(skipReason);
+it('starts on a disk filled by an interrupted compaction', async () => {
   let node = await serve();
   await node.client.set('k', 'value');
   await node.client.close();
   node.child.kill('SIGKILL');
   await node.ended;
   // Simulate a node that used up its ballast and crashed during compaction.
-  await rm(join(disk, 'data/ballast'));
-  await fillUntil(0);
+  await rm(join(disk, 'data/ballast'), { force: true });
+  await volume.fillUntil(0);
   const leftover = join(disk, 'data/db/000999.ldb');
-  await rename(join(disk, 'filler'), leftover);
+  await rename(volume.filler, leftover);
   node = await serve();
   expect((await node.client.get('k'))?.value.toString()).toBe('value');
   await waitUntilWritable(node.client);
@@ -179,16 +151,14 @@ it('starts on a disk filled by an interrupted compaction', async (test) => {
 it('restarts a cluster on a nearly full disk and names the affected nodes', {
   tags: ['nightly'],
   timeout: 90_000,
-}, async (test) => {
-  if (skipReason !== null) return test.skip(skipReason);
+}, async () => {
   const { name, nodes } = await sandbox.up(['--data-dir', disk]);
   const rkv = (...args: string[]) => sandbox.rkv([...args, '--cluster', name]);
   const allNodesWarning =
     /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n(dashboard: .*\n)?$/;
   expect(await rkv('set', 'k', 'v')).toMatchObject({ code: 0 });
   expect(await rkv('set', 'lock', 'v')).toMatchObject({ code: 0 });
-  // Stay below the reserve of 256 MiB even after three ballasts of 32 MiB are released.
-  await fillUntil(140 * MIB);
+  await volume.fillUntil(140 * MIB);
   const full = await waitFor('growth to be refused', async () => {
     const result = await rkv('set', 'new', 'v');
     return result.code === 5 && result;
@@ -225,8 +195,7 @@ it('restarts a cluster on a nearly full disk and names the affected nodes', {
 it('delays a move until the target has enough space', {
   tags: ['nightly'],
   timeout: 90_000,
-}, async (test) => {
-  if (skipReason !== null) return test.skip(skipReason);
+}, async () => {
   Object.assign(sandbox.env, { RKV_DISK_RESERVE_BYTES: '64MiB' });
   const file = sandbox.path('cluster.yaml');
   const dirs = [sandbox.path('roomy'), join(disk, 'data')];
@@ -242,15 +211,14 @@ it('delays a move until the target has enough space', {
     sandbox.rkv(['shard', 'move', '1', '--from', `${from}`, '--to', `${to}`, ...on, ...more]);
   if (shards[0]?.leader === 2) expect(await move(2, 1)).toMatchObject({ code: 0 });
   for (let i = 0; i < 60; i++) await client.set(`{one}:${i}`, randomBytes(MIB));
-  await fillUntil(50 * MIB);
+  await volume.fillUntil(50 * MIB);
   expect(await move(1, 2, '--no-wait')).toMatchObject({ code: 0 });
   const log = cluster.nodes[1]?.log ?? expect.fail('no node 2');
   await waitFor('the snapshot to be refused', async () =>
     (await readFile(log, 'utf8')).includes('not enough disk space'),
   );
-  const { bavail, bsize } = await statfs(disk);
-  expect(bavail * bsize).toBeGreaterThan(40 * MIB);
-  await freeSpace();
+  expect(await volume.freeBytes()).toBeGreaterThan(40 * MIB);
+  await volume.removeFiller();
   await waitFor('the shard to move', async () => {
     const status = await client.admin.status();
     return status.shards[0]?.members.map(({ node }) => node).join() === '2';

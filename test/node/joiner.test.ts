@@ -36,7 +36,6 @@ async function start(
     listenSentinel: 'off',
     listenHttp: 'off',
     diskReserveBytes: 4 * MIB,
-    ballastBytes: MIB,
     ...changes,
   });
   const node = await startNode({

@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { systemClock } from '../../src/common/clock.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
 import { LiveOptions } from '../../src/config/live-options.js';
 import { defaultOptions } from '../../src/config/options.js';
@@ -7,7 +8,7 @@ import { groupId } from '../../src/shard/ids.js';
 import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
 import { StoreFailed } from '../../src/storage/engine/ordered-store.js';
 import { NODE_RECORDS, nodeKey } from '../../src/storage/store/encoding/keys.js';
-import { ReaderTracker } from '../../src/storage/store/gc/reclaimer.js';
+import { ReaderTracker } from '../../src/storage/store/gc/reader-tracker.js';
 import type { ScrubOptions } from '../../src/storage/store/scrub.js';
 import {
   damage,
@@ -66,8 +67,8 @@ describe('the schedule', () => {
 
   /** Starts a scrubber on a store whose shard claims to have the given size. */
   async function start(store: OrderedStore, size = LARGE) {
-    const readers = new ReaderTracker(store, () => undefined);
-    const { state, hooks } = await openState({ store: readers.store });
+    const readers = new ReaderTracker(store, systemClock, () => undefined);
+    const { state, hooks, setDiskLow } = await openState({ store: readers.store });
     onTestFinished(() => state.close());
     vi.spyOn(state.shard(GROUP), 'counts').mockReturnValue(size);
     const progress = { ms: 0, records: 0 };
@@ -92,7 +93,7 @@ describe('the schedule', () => {
         await fire();
       }
     }
-    return { state, hooks, readers, progress, run };
+    return { state, hooks, setDiskLow, readers, progress, run };
   }
 
   it('verifies a small store in full after a start, and then hourly', async () => {
@@ -184,11 +185,11 @@ describe('the schedule', () => {
   });
 
   it('waits while disk space is low, but passes an unreadable bucket', async () => {
-    const { state, run } = await start(await filledStore());
-    state.setDiskLow(true);
+    const { state, setDiskLow, run } = await start(await filledStore());
+    setDiskLow(true);
     await run(2);
     expect(state.scrubPosition).toBe(0);
-    state.setDiskLow(false);
+    setDiskLow(false);
     vi.spyOn(state, 'scrub').mockRejectedValue(new StoreFailed('iterate', new Error('IO error')));
     await run(1);
     expect(state.scrubPosition).toBe(1);

@@ -40,7 +40,6 @@ function start({ options = {}, faults, environment = {} }: StartOptions = {}) {
     listenSentinel: 'off',
     listenHttp: 'off',
     diskReserveBytes: 4 * 1024 * 1024,
-    ballastBytes: 1024 * 1024,
     ...options,
   });
   const membership = { bootstrap: null, join: null, labels: {} };

@@ -25,7 +25,6 @@ const start = () =>
       listenSentinel: 'off',
       listenHttp: 'off',
       diskReserveBytes: 4 * 1024 * 1024,
-      ballastBytes: 1024 * 1024,
     }),
     bootstrap: null,
     join: null,

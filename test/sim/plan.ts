@@ -180,7 +180,6 @@ export function randomPlan(rng: Rng): Plan {
       writeStallBytes: 64 * KIB,
       keyCacheBytes: rng.pick([4 * KIB, 1024 * KIB]),
       diskReserveBytes: 256 * KIB,
-      ballastBytes: 32 * KIB,
       digestEveryMs: 2_000,
       // Disabled: the simulator controls placement.
       balanceMs: 0,
@@ -326,7 +325,6 @@ function latencyPlan(seed: number, rng: Rng): Plan {
       segmentBytes: 64 * KIB,
       keyCacheBytes: 1024 * KIB,
       diskReserveBytes: 256 * KIB,
-      ballastBytes: 32 * KIB,
       digestEveryMs: 5_000,
     },
   };

@@ -1,20 +1,19 @@
 import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
+import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { deflateSync } from 'node:zlib';
 import { afterEach, expect, test } from 'vitest';
 import {
   BALLAST_NAME,
   type DiskSpaceFs,
   type DiskSpaceLevel,
-  type DiskSpaceMonitor,
-  levelFor,
+  diskLimits,
   monitorDiskSpace,
   nodeDiskSpaceFs,
 } from '../../src/storage/disk-space.js';
-import type { ManualClock } from '../support/manual-clock.js';
 import { systemError } from './wal/support/crash-fs.js';
-import { logClock, until } from './wal/support/harness.js';
+import { logClock } from './wal/support/harness.js';
 
 const MIB = 1 << 20;
 
@@ -32,9 +31,10 @@ class FakeDisk implements DiskSpaceFs {
     return this.sizes.get(file) ?? 0;
   }
 
-  async fill(file: string, bytes: number): Promise<void> {
-    if (bytes > this.free) throw systemError('ENOSPC');
-    this.free -= bytes;
+  async resize(file: string, bytes: number): Promise<void> {
+    const addedBytes = bytes - (this.sizes.get(file) ?? 0);
+    if (addedBytes > this.free) throw systemError('ENOSPC');
+    this.free -= addedBytes;
     this.sizes.set(file, bytes);
   }
 
@@ -44,108 +44,151 @@ class FakeDisk implements DiskSpaceFs {
   }
 }
 
-interface Fixture {
-  readonly monitor: DiskSpaceMonitor;
-  readonly disk: FakeDisk;
-  readonly clock: ManualClock;
-  readonly levels: DiskSpaceLevel[];
-  readonly lines: string[];
-}
+const BALLAST = path.join('/data', BALLAST_NAME);
+const OPTIONS = { reserveBytes: 'auto', segmentBytes: 16 * MIB } as const;
 
-async function createMonitor(free = 1000 * MIB): Promise<Fixture> {
+/** Sizes are in MiB. By default the store is large enough for the full ballast, which exists. */
+async function createMonitor({ free = 1000, ballast = 160, store = 500 } = {}) {
   const disk = new FakeDisk();
-  disk.free = free;
+  disk.free = free * MIB;
+  if (ballast > 0) disk.sizes.set(BALLAST, ballast * MIB);
   const clock = logClock();
   const levels: DiskSpaceLevel[] = [];
   const lines: string[] = [];
+  const size = { store };
   const monitor = await monitorDiskSpace({
+    ...OPTIONS,
     dir: '/data',
-    reserveBytes: 256 * MIB,
-    ballastBytes: 32 * MIB,
+    storeBytes: () => size.store * MIB,
     clock,
     disk,
     onChange: (level) => levels.push(level),
     logger: (line) => lines.push(line),
   });
-  return { monitor, disk, clock, levels, lines };
+  async function advance(ms: number, onStep = (): void => undefined): Promise<void> {
+    for (let elapsed = 0; elapsed < ms; elapsed += 100) {
+      onStep();
+      clock.advance(100);
+      await endOfTurn();
+    }
+  }
+  const ballastMib = (): number => (disk.sizes.get(BALLAST) ?? 0) / MIB;
+  return { monitor, disk, clock, levels, lines, size, advance, ballastMib };
 }
 
-test('levels drop at the reserve and a quarter of it, and recover with hysteresis', () => {
-  const level = (free: number, now: DiskSpaceLevel, ballast = 0, reserve = 256) =>
-    levelFor(free * MIB, reserve * MIB, now, ballast * MIB);
-  expect(level(256, 'ok')).toBe('ok');
-  expect(level(255, 'ok')).toBe('low');
-  expect(level(64, 'ok')).toBe('low');
-  expect(level(63, 'ok')).toBe('critical');
-  expect(level(66, 'critical')).toBe('critical');
-  expect(level(80, 'critical')).toBe('low');
-  expect(level(270, 'low')).toBe('low');
-  expect(level(300, 'low')).toBe('ok');
-  expect(level(300, 'critical')).toBe('ok');
-  // The critical threshold excludes the ballast, and is relatively higher for a small reserve.
-  expect(level(96, 'ok', 32)).toBe('low');
-  expect(level(95, 'ok', 32)).toBe('critical');
-  expect(level(32, 'ok', 0, 64)).toBe('low');
-  expect(level(31, 'ok', 0, 64)).toBe('critical');
-  expect(level(48, 'ok', 32, 64)).toBe('low');
-  expect(level(47, 'ok', 32, 64)).toBe('critical');
-});
+test.each([
+  ['auto', 0, [256, 16, 40]],
+  ['auto', 50, [256, 48, 88]],
+  ['auto', 1000, [256, 96, 160]],
+  ['auto', 100_000, [5000, 200, 316]],
+  [64 * MIB, 100_000, [64, 24, 52]],
+  [0, 1000, [0, 0, 0]],
+] as const)(
+  'derives the limits from a reserve of %s and a store of %i MiB',
+  (reserve, store, mib) => {
+    const limits = diskLimits({ ...OPTIONS, reserveBytes: reserve }, store * MIB);
+    const { reserveBytes, workingBytes, ballastBytes } = limits;
+    expect([reserveBytes, workingBytes, ballastBytes].map((bytes) => bytes / MIB)).toEqual(mib);
+  },
+);
 
-test('reports each level change once and recovers automatically', async () => {
-  const { monitor, disk, clock, levels } = await createMonitor();
-  const expectLevelAt = async (free: number, level: DiskSpaceLevel) => {
-    disk.free = free;
-    clock.advance(1000);
-    await until(() => monitor.level === level && clock.pendingTimers === 1);
-  };
-  expect(monitor.level).toBe('ok');
-  await expectLevelAt(100 * MIB, 'low');
-  await expectLevelAt(90 * MIB, 'low');
-  await expectLevelAt(10 * MIB, 'critical');
-  await expectLevelAt(500 * MIB, 'ok');
-  expect(levels).toEqual(['low', 'critical', 'ok']);
+test('levels drop at the reserve and at the working space, and recover with hysteresis', async () => {
+  const { monitor, disk, clock, levels, advance } = await createMonitor();
+  for (const [free, level, spare] of [
+    [256, 'ok', 136],
+    [255, 'low', 135],
+    [96, 'low', 0],
+    [95, 'critical', 0],
+    [100, 'critical', 0],
+    [110, 'low', 0],
+    [270, 'low', 150],
+    [300, 'ok', 180],
+  ] as const) {
+    disk.free = free * MIB;
+    await advance(1000);
+    expect([monitor.level, monitor.spareBytes / MIB], `${free} MiB`).toEqual([level, spare]);
+  }
+  expect(levels).toEqual(['low', 'critical', 'low', 'ok']);
   monitor.stop();
   expect(clock.pendingTimers).toBe(0);
 });
 
-test('detects a full disk at startup', async () => {
-  const { monitor, levels } = await createMonitor(10 * MIB);
-  expect(monitor.level).toBe('critical');
-  expect(levels).toEqual(['critical']);
+test('a start on a full disk deletes the ballast, which leaves space for deletes', async () => {
+  const { monitor, ballastMib } = await createMonitor({ free: 0 });
+  expect([ballastMib(), monitor.level]).toEqual([0, 'low']);
+  expect(monitor.spareBytes).toBeGreaterThan(16 * MIB);
 });
 
-test('the ballast is part of the reserve: holding it changes no level', async () => {
-  const { monitor, disk } = await createMonitor(270 * MIB);
-  await monitor.createBallast();
-  expect(disk.free).toBe(238 * MIB);
-  expect(await monitor.check()).toBe('ok');
-  expect(monitor.freeBytes).toBe(270 * MIB);
-  await monitor.dropBallast();
-  expect(disk.free).toBe(270 * MIB);
+test('a start keeps the ballast if space is merely low', async () => {
+  const { monitor, ballastMib } = await createMonitor({ free: 200 });
+  expect([ballastMib(), monitor.level]).toEqual([160, 'low']);
+});
+
+test('the space of a missing ballast is not for clients, and writing it changes no level', async () => {
+  const { monitor, disk, levels, advance, ballastMib } = await createMonitor({
+    free: 300,
+    ballast: 0,
+  });
+  monitor.keepBallast();
+  await advance(1000);
+  expect([ballastMib(), monitor.level, monitor.reserveBytes]).toEqual([0, 'low', 416 * MIB]);
+  disk.free = 400 * MIB;
+  await advance(1000);
+  expect([ballastMib(), disk.free, levels]).toEqual([160, 240 * MIB, ['low']]);
+});
+
+test('the ballast follows the size of the store', async () => {
+  const { monitor, size, advance, ballastMib } = await createMonitor({ ballast: 0, store: 0 });
+  monitor.keepBallast();
+  for (const [store, ballast] of [
+    [0, 40],
+    [500, 160],
+    [64, 160],
+    [0, 40],
+  ] as const) {
+    size.store = store;
+    await advance(1000);
+    expect(ballastMib(), `a store of ${store} MiB`).toBe(ballast);
+  }
+});
+
+test('makeRoom deletes the ballast only after free space has stopped falling', async () => {
+  const { monitor, disk, advance, ballastMib } = await createMonitor();
+  await monitor.makeRoom(100 * MIB);
+  disk.free = 90 * MIB;
   await monitor.check();
-  expect(disk.sizes.size).toBe(0);
+  const made = monitor.makeRoom(0);
+  await advance(8000, () => {
+    disk.free -= MIB;
+  });
+  expect(ballastMib()).toBe(160);
+  await advance(2500);
+  await made;
+  expect([ballastMib(), monitor.level]).toEqual([0, 'low']);
 });
 
-test('headroomBytes measures afresh, excludes the ballast and leaves the level unchanged', async () => {
-  const { monitor, disk } = await createMonitor(300 * MIB);
-  await monitor.createBallast();
-  expect(await monitor.headroomBytes()).toBe((300 - 32 - 64) * MIB);
+test('makeRoom keeps the ballast if a compaction gives the space back', async () => {
+  const { monitor, disk, advance, ballastMib } = await createMonitor();
+  disk.free = 90 * MIB;
+  await monitor.check();
+  const made = monitor.makeRoom(0);
+  await advance(1000);
+  disk.free = 200 * MIB;
+  await advance(200);
+  await made;
+  expect(ballastMib()).toBe(160);
+});
+
+test('headroomBytes measures afresh and leaves the level unchanged', async () => {
+  const { monitor, disk } = await createMonitor({ free: 300 });
+  expect(await monitor.headroomBytes()).toBe((300 - 96) * MIB);
   disk.free = 8 * MIB;
-  expect(await monitor.headroomBytes()).toBe((8 - 64) * MIB);
+  expect(await monitor.headroomBytes()).toBe((8 - 96) * MIB);
   // Writes that shrink the data get more headroom.
-  expect(await monitor.headroomBytes(true)).toBe((8 - 16) * MIB);
+  expect(await monitor.headroomBytes(true)).toBe((8 - 24) * MIB);
   expect(monitor.level).toBe('ok');
   disk.failure = systemError('EIO');
-  expect(await monitor.headroomBytes()).toBe((300 - 32 - 64) * MIB);
-});
-
-test('defers the ballast until there is space', async () => {
-  const { monitor, disk } = await createMonitor(100 * MIB);
-  await monitor.createBallast();
-  expect(disk.sizes.size).toBe(0);
-  disk.free = 400 * MIB;
-  await monitor.check();
-  expect(disk.sizes.get(path.join('/data', BALLAST_NAME))).toBe(32 * MIB);
+  expect(await monitor.headroomBytes()).toBe((300 - 96) * MIB);
 });
 
 test('a failed check keeps the level and is logged once', async () => {
@@ -169,7 +212,7 @@ test('on a real disk', async () => {
   const file = path.join(dir, 'ballast');
   expect(await nodeDiskSpaceFs.freeBytes(dir)).toBeGreaterThan(0);
   expect(await nodeDiskSpaceFs.fileSize(file)).toBe(0);
-  await nodeDiskSpaceFs.fill(file, 3 * MIB + 5);
+  for (const bytes of [4 * MIB, MIB, 3 * MIB + 5]) await nodeDiskSpaceFs.resize(file, bytes);
   expect(await nodeDiskSpaceFs.fileSize(file)).toBe(3 * MIB + 5);
   // The ballast must resist compression and deduplication.
   const bytes = await fs.readFile(file);

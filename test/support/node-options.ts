@@ -13,7 +13,6 @@ export const soloNodeOptions = (dataDir: string): NodeOptions => ({
     listenRedisCluster: 'off',
     listenSentinel: 'off',
     diskReserveBytes: 4 * 1024 * 1024,
-    ballastBytes: 1024 * 1024,
   }),
   bootstrap: null,
   join: null,

@@ -417,7 +417,7 @@ const RESERVE_BYTES = 256 * 1024;
 export async function writeStartupReserve(dir: string): Promise<void> {
   const file = join(dir, RESERVE_FILE);
   if ((await nodeDiskSpaceFs.fileSize(file)) === RESERVE_BYTES) return;
-  await nodeDiskSpaceFs.fill(file, RESERVE_BYTES).catch((error: unknown) => {
+  await nodeDiskSpaceFs.resize(file, RESERVE_BYTES).catch((error: unknown) => {
     if (!isFull(error)) throw error;
   });
 }

@@ -489,7 +489,7 @@ export class ShardRequest {
     else this.#retry();
   }
 
-  #onRefused(code: keyof typeof ERRORS, message: string = ERRORS[code].help): void {
+  #onRefused(code: keyof typeof ERRORS, message: string | undefined): void {
     // The rejection covers only this try. An earlier try whose response was lost may still apply.
     if (this.#isOutcomeUnknown) {
       if (ERRORS[code].retryable) this.#retry();
@@ -516,9 +516,9 @@ export class ShardRequest {
       this.#retry();
     } else
       this.#finish(
-        code === 'FULL'
+        code === 'FULL' && message === undefined
           ? diskFullError(this.#context.routing, this.#bucket)
-          : new RkvError(code, message),
+          : new RkvError(code, message ?? ERRORS[code].help),
       );
   }
 

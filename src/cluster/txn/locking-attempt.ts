@@ -17,6 +17,7 @@
  * @see docs/internals/transactions.md
  */
 
+import { RkvError } from '../../api/errors.js';
 import { errorReply } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
@@ -25,7 +26,13 @@ import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { restoreRole } from '../../kv/evaluation/restore-access.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
-import { type Growth, isJudgedByWrites, isNetGrowth } from '../../kv/growth.js';
+import {
+  type BucketGrowth,
+  type Growth,
+  isJudgedByWrites,
+  isNetGrowth,
+  neededDiskBytes,
+} from '../../kv/growth.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import type { KeyQuery } from '../../kv/handler/source.js';
 import type {
@@ -119,6 +126,8 @@ type LockStart = 'now' | 'last-use' | 'range-lock';
 type LockAnswer = OperationResults['lock'];
 type ChunkDraft = NewChunk & { weight: number; keys: KeyId[]; firstKeyExpiry?: EpochMs };
 
+const MIB = 1024 * 1024;
+
 const TOO_MANY_RANGES = errorReply(
   'LIMIT',
   `ERR a command can list keys in at most ${MAX_TOTAL_RANGES} separate ranges; nothing was written`,
@@ -147,8 +156,8 @@ export class LockingAttempt extends Attempt {
   readonly #lockedBuckets = new Map<number, LockedBucket>();
   /** The buckets that `abort` releases. A lock request that got no answer may still have been granted. */
   readonly #requestedBuckets = new Set<number>();
-  /** The locked buckets whose leaders are low on disk space. Null if there are none. */
-  #lowSpaceBuckets: Set<number> | null = null;
+  /** The disk space of the locked buckets' leaders, if they have reported it. Null if none has. */
+  #diskSpace: Map<number, NonNullable<LockAnswer['disk']>> | null = null;
   readonly #ranges = new LockedRanges();
   /** Null until the attempt has locked the keys that were known in advance. */
   #initialKeysLockedAt: MonoMs | null = null;
@@ -321,9 +330,9 @@ export class LockingAttempt extends Attempt {
   /** Records one shard's answer. Returns a result per item, or none after a conflict. */
   #onLockAnswer(answer: LockAnswer, items: readonly LockItem[], access: Access) {
     const { logTime, grant } = answer;
-    if (answer.isDiskLow) {
-      this.#lowSpaceBuckets ??= new Set();
-      for (const { bucket } of items) this.#lowSpaceBuckets.add(bucket);
+    if (answer.disk !== undefined) {
+      this.#diskSpace ??= new Map();
+      for (const { bucket } of items) this.#diskSpace.set(bucket, answer.disk);
     }
     if (grant === null) {
       this.fail(CONFLICT);
@@ -478,15 +487,25 @@ export class LockingAttempt extends Attempt {
 
   /**
    * Fails the attempt with `FULL` if its scripts add more than they free in the shards that are low on
-   * disk space. Call it before any write is staged or prepared.
+   * disk space, or if its writes do not fit. Call it before any write is staged or prepared.
    */
   checkGrowth(measure: () => Growth): void {
-    const low = this.#lowSpaceBuckets;
-    if (low === null || !this.#isJudgedByWrites) return;
-    const growth = measure().filter(([bucket]) => low.has(bucket));
-    if (!isNetGrowth(growth)) return;
-    const [bucket] = must(growth[0], 'a written bucket');
-    this.fail({ kind: 'failed', error: diskFullError(this.deps.routing, bucket) });
+    const disks = this.#diskSpace;
+    if (disks === null) return;
+    const growth = measure().filter(({ bucket }) => disks.has(bucket));
+    const diskOf = ({ bucket }: BucketGrowth) => must(disks.get(bucket), "a bucket's disk space");
+    const low = growth.filter((each) => diskOf(each).isLow);
+    // The shards may all be on the same nodes, so each one must have room for all the writes.
+    const neededBytes = neededDiskBytes(growth);
+    const spareBytes = Math.min(...growth.map((each) => diskOf(each).spareBytes));
+    if (this.#isJudgedByWrites && isNetGrowth(low)) {
+      const { bucket } = must(low[0], 'a written bucket');
+      this.fail({ kind: 'failed', error: diskFullError(this.deps.routing, bucket) });
+    } else if (neededBytes > spareBytes) {
+      const [needed, spare] = [neededBytes, spareBytes].map((bytes) => Math.ceil(bytes / MIB));
+      const message = `the write needs ${needed} MiB of disk space, but only ${spare} MiB can be spared`;
+      this.fail({ kind: 'failed', error: new RkvError('FULL', message, { hint: 'rkv status' }) });
+    }
   }
 
   /** Releases the locks and drops the chunks of an attempt that has not begun to prepare. */

@@ -26,7 +26,7 @@ import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/types.js';
 import { batchBytes } from '../entry/write-batch.js';
-import { isJudgedByWrites, isNetGrowth, measureGrowth } from '../growth.js';
+import { isJudgedByWrites, isNetGrowth, measureGrowth, neededDiskBytes } from '../growth.js';
 import {
   completed,
   isRequest,
@@ -102,7 +102,7 @@ export type Evaluation =
 const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
 /** Unlike `refused()`, does not wait for a log entry to commit, since the log may have no room. */
-const DISK_FULL = { kind: 'refused', code: 'FULL' } as const;
+export const DISK_FULL = { kind: 'refused', code: 'FULL' } as const;
 const PAUSED: Blocked = { kind: 'blocked', lock: null, wants: NO_LOCKS };
 /** A reply up to this size is accepted even if its owner's share of the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
@@ -357,8 +357,10 @@ export class Evaluator {
     const { result, writes } = handled;
     // The rest cannot be interrupted. It reads only what the handler has just read.
     source.blockOnReads();
-    if (source.isDiskLow && isJudgedByWrites(request)) {
-      if (isNetGrowth(measureGrowth(source, writes[0]))) return DISK_FULL;
+    if (source.isDiskLow) {
+      const growth = writes.flatMap((mutations) => measureGrowth(source, mutations));
+      if (isJudgedByWrites(request) && isNetGrowth(growth)) return DISK_FULL;
+      if (neededDiskBytes(growth) > source.spareDiskBytes) return DISK_FULL;
     }
     const stored = toStoredResult(request, result);
     const reply = toRecorded(stored);
@@ -428,10 +430,14 @@ export class Evaluator {
         if (planned.kind !== 'effects') return planned;
         // A range is scanned in the applied state, which must first catch up with the proposed one.
         const needsLog = planned.result.grant !== null && ranges.length > 0;
-        const { isDiskLow } = source;
+        const { isDiskLow, spareDiskBytes } = source;
+        // A long command can write more than the whole reserve, so it always learns of the space.
+        const reportsSpace = isDiskLow || (operation.isLong && spareDiskBytes !== Infinity);
         const answer = completed(
           operation,
-          isDiskLow ? { ...planned.result, isDiskLow } : planned.result,
+          reportsSpace
+            ? { ...planned.result, disk: { isLow: isDiskLow, spareBytes: spareDiskBytes } }
+            : planned.result,
         );
         return needsLog ? this.#acceptEffects(source, planned, answer) : answer;
       }

@@ -91,6 +91,8 @@ export interface RunContext {
   readonly budget?: Budget | undefined;
   /** For a write: whether free disk space is below the reserve. */
   readonly isDiskLow?: boolean;
+  /** For a write: the disk space that it may take, in bytes. Default: unlimited. */
+  readonly spareDiskBytes?: number;
   /** For a read: log time has been advanced for it, and alone decides what has expired. */
   readonly logTimeSynced?: boolean;
 }
@@ -123,6 +125,7 @@ export class ShardSource implements TxnSource {
   keyspaceEvents = 0;
   clusterVersion = 0;
   isDiskLow = false;
+  spareDiskBytes = Infinity;
   revision = 0 as Revision;
   /** The keys to load for an operation if one of them is cold. A request declares its own. */
   keysToLoad: readonly KeyRef[] = [];
@@ -176,6 +179,7 @@ export class ShardSource implements TxnSource {
     this.keyspaceEvents = time.keyspaceEvents ?? 0;
     this.clusterVersion = time.clusterVersion ?? 0;
     this.isDiskLow = time.isDiskLow === true;
+    this.spareDiskBytes = time.spareDiskBytes ?? Infinity;
     this.revision = revision as Revision;
     this.#logTimeSynced = time.logTimeSynced === true;
     this.#budget = time.budget ?? SHORT_BUDGET;

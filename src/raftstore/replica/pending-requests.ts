@@ -56,8 +56,8 @@ export class PendingRequests {
       pending.done({ kind: 'moved' });
       return;
     }
-    if (this.#context.health.diskSpaceLow && needsDiskSpace(pending.work)) {
-      pending.done({ kind: 'refused', code: 'FULL' });
+    if (this.#replica.isDiskLow && needsDiskSpace(pending.work)) {
+      pending.done(this.#replica.diskFullRefusal());
       return;
     }
     // Expiry is not client load.
@@ -90,7 +90,7 @@ export class PendingRequests {
   lockNow(lock: OperationOf<'lock'>): LocalLock | null {
     const { isLeader, unavailable, stateMachine } = this.#replica;
     if (!isLeader || unavailable || stateMachine === null) return null;
-    if (this.#context.health.diskSpaceLow && needsDiskSpace(lock)) return null;
+    if (this.#replica.isDiskLow && needsDiskSpace(lock)) return null;
     const result = this.#writeQueue(stateMachine).lockNow(lock);
     if (result !== null) this.loadSampler.record(lock);
     return result;

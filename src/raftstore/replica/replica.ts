@@ -57,7 +57,14 @@ import { EntryCache } from './entry-cache.js';
 import { MessageSender } from './message-sender.js';
 import { PendingRequests } from './pending-requests.js';
 import { type PendingReady, ReadyQueue, toWalRecords } from './ready-queue.js';
-import type { PendingRead, PendingWrite, ReplicaContext, ReplicaHandle } from './types.js';
+import type {
+  FollowerSpace,
+  PendingRead,
+  PendingWrite,
+  ReplicaContext,
+  ReplicaHandle,
+  ShardResult,
+} from './types.js';
 import type { LocalLock } from './write-queue.js';
 
 export interface ReceivedSnapshot {
@@ -83,6 +90,8 @@ export class Replica implements ReplicaHandle {
   lockWaits = 0;
   /** Set while `CatchUp` slows the group's writes, which then wait for a positive quota. */
   throttle: ReplicaHandle['throttle'] = null;
+  /** Set on a leader by `ShardSpace`. */
+  followerSpace: FollowerSpace | null = null;
   readonly #context: ReplicaContext;
   readonly #entryCache: EntryCache;
   readonly #applier: Applier;
@@ -132,6 +141,23 @@ export class Replica implements ReplicaHandle {
     this.requests = new PendingRequests(context, this);
     this.#applier = new Applier(context, this, this.#entryCache, this.requests);
     this.#applyLag = new ApplyLag(context.limits.electionMs / context.limits.tickMs / 2);
+  }
+
+  /** Whether this node, or a majority of the shard's voters, is below the disk reserve. */
+  get isDiskLow(): boolean {
+    return this.#context.health.diskSpaceLow || this.followerSpace?.isLow === true;
+  }
+
+  /** Refuses a write for lack of disk space. Without a message, the router names the leader's node. */
+  diskFullRefusal(): ShardResult {
+    if (this.#context.health.diskSpaceLow) return { kind: 'refused', code: 'FULL' };
+    const message = `most replicas of shard ${this.group} are below their disk reserve`;
+    return { kind: 'refused', code: 'FULL', message };
+  }
+
+  /** The disk space that a write to this shard may take, in bytes. */
+  get spareDiskBytes(): number {
+    return Math.min(this.#context.store.spareDiskBytes, this.followerSpace?.spareBytes ?? Infinity);
   }
 
   get isLeader(): boolean {

@@ -95,6 +95,14 @@ export interface ReplicaContext extends RaftStoreOptions {
   readonly observer: ReplicaObserver;
 }
 
+/** The disk space of a shard's followers, when it limits the shard's writes. */
+export interface FollowerSpace {
+  /** Whether a majority of the voters is below the reserve. */
+  readonly isLow: boolean;
+  /** The disk space that a write may take, in bytes. */
+  readonly spareBytes: number;
+}
+
 /** `Replica`, as seen by its own parts, which cannot import it. The members are documented there. */
 export interface ReplicaHandle {
   readonly group: GroupId;
@@ -107,6 +115,9 @@ export interface ReplicaHandle {
   readonly unavailable: boolean;
   lockWaits: number;
   readonly throttle: { quotaBytes: number } | null;
+  readonly isDiskLow: boolean;
+  readonly spareDiskBytes: number;
+  diskFullRefusal(): ShardResult;
   nodeForReplica(replica: ReplicaId): NodeId | null;
   sendSnapshot(to: ReplicaId): void;
   wake(): void;

@@ -43,6 +43,7 @@ import {
 } from '../../kv/entry/types.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import {
+  DISK_FULL,
   type Evaluated,
   type Evaluation,
   Evaluator,
@@ -322,7 +323,8 @@ export class WriteQueue {
       keyspaceEvents: this.#context.keyspaceEvents(),
       clusterVersion: this.#context.clusterVersion(),
       budget: this.#context.limits.budget,
-      isDiskLow: this.#context.health.diskSpaceLow,
+      isDiskLow: this.#replica.isDiskLow,
+      spareDiskBytes: this.#replica.spareDiskBytes,
     };
   }
 
@@ -408,6 +410,7 @@ export class WriteQueue {
     if (evaluation.kind === 'evaluated') this.#addToEntry(pending, evaluation, time.now);
     else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, time.now);
     else if (evaluation.kind === 'loading') this.#startLoad(pending, evaluation.load);
+    else if (evaluation === DISK_FULL) pending.done(this.#replica.diskFullRefusal());
     else pending.done(evaluation);
     // A `resolve` releases a transaction's locks.
     if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
@@ -508,6 +511,8 @@ export class WriteQueue {
     this.#timeOutEvaluated(now);
     // Raft does not signal that a leadership transfer was abandoned.
     if (this.#unproposed.length > 0) this.#replica.wake();
+    // Nor does the store signal that it admits writes again.
+    if (this.#waiting.length > 0 && this.#replica.isDiskLow) this.#replica.wake();
     const clusterNow = this.#context.clusterClock.now();
     // These writes will be answered `busy` or time out. Reserve their place for the retry.
     for (const parked of this.#parked)
@@ -572,12 +577,13 @@ export class WriteQueue {
   }
 
   /**
-   * Whether the work must wait because the shard is slowed down for a replica to catch up. A
-   * transaction that has locks is exempt, since delaying it would only keep its keys locked for
-   * longer.
+   * Whether the work must wait because the shard is slowed down, for a replica to catch up or for the
+   * store to free disk space. A transaction that has locks is exempt, since delaying it would only
+   * keep its keys locked for longer.
    */
   #isThrottled(work: PendingWrite['work']): boolean {
-    if ((this.#replica.throttle?.quotaBytes ?? 1) > 0) return false;
+    const hasQuota = (this.#replica.throttle?.quotaBytes ?? 1) > 0;
+    if (hasQuota && this.#context.store.admitsWrites(this.#unappliedBytes)) return false;
     return work.kind === 'lock' ? !this.evaluator.holdsGrant(work.id) : !isTxnOperation(work);
   }
 

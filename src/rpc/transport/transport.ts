@@ -25,6 +25,8 @@ export interface NodeHeartbeat {
   readonly ineligible?: true;
   /** The sender is much slower than its peers, so it leads only as a last resort. */
   readonly slow?: true;
+  /** Set if the sender is below its disk reserve: the space that writes may still take on it. */
+  readonly spareDiskBytes?: number;
   /** The groups whose replica on the sender is behind in applying its log. Absent if there are none. */
   readonly behindGroups?: GroupId[];
   /** All groups the sender leads, or null if unchanged since the last heartbeat. */

@@ -83,6 +83,12 @@ const TABLE_BYTES = 8 * MIB;
  * space for its output. Running out of space is fatal.
  */
 const TABLES_PER_COMPACTION = 25;
+/**
+ * When a disk of less than this size is full, the node keeps only 96 MiB for a compaction (see
+ * `diskLimits`). Its tables are smaller, so that 25 of them fit.
+ */
+const SMALL_DISK_BYTES = 10 * 1024 * MIB;
+const SMALL_DISK_TABLE_BYTES = 3.75 * MIB;
 
 interface ClassicLevel extends LevelDatabase {
   readonly status: string;
@@ -211,7 +217,9 @@ function createGarbageCounter(): (bytes: number) => void {
 }
 
 async function openDatabase(dir: string, config: LevelStoreOptions) {
-  const tableBytes = chooseTableBytes(await config.freeBytes(dir));
+  const freeBytes = await config.freeBytes(dir);
+  const fittingBytes = Math.max(MIB, Math.floor(freeBytes / (2 * TABLES_PER_COMPACTION)));
+  const tableBytes = freeBytes < SMALL_DISK_BYTES ? SMALL_DISK_TABLE_BYTES : TABLE_BYTES;
   const names = await readdir(dir).catch((error: unknown): string[] => {
     if (storeErrorCode(error) === 'ENOENT') return [];
     throw error;
@@ -228,25 +236,16 @@ async function openDatabase(dir: string, config: LevelStoreOptions) {
     createIfMissing: !names.some((name) => name.endsWith('.ldb')),
     cacheSize: config.blockCacheBytes,
     // Level-0 tables are compacted at least four at a time, so a low disk limits their size too.
-    writeBufferSize: Math.min(
-      config.writeBufferBytes,
-      tableBytes < TABLE_BYTES ? tableBytes : Infinity,
-    ),
+    writeBufferSize: Math.min(config.writeBufferBytes, fittingBytes),
     ...(isPatched ? { ...PATCHED_OPTIONS, tableCacheSize: config.tableIndexBytes } : STOCK_OPTIONS),
     ...(names.includes(NO_COMPACTION_MARKER) && { compactTables: false }),
     compression: isPatched && isMarkedCompressed(dir),
-    maxFileSize: tableBytes,
+    maxFileSize: Math.min(tableBytes, fittingBytes),
     // A lookup scans linearly from a restart point. The default of 16 can span an entire block.
     blockRestartInterval: 2,
   }) as unknown as ClassicLevel;
   await db.open();
   return db;
-}
-
-/** Uses smaller tables when disk space is short. */
-function chooseTableBytes(freeBytes: number): number {
-  const fits = Math.floor(freeBytes / (2 * TABLES_PER_COMPACTION));
-  return Math.max(MIB, Math.min(TABLE_BYTES, fits));
 }
 
 // Forces LevelDB to flush its memtable. `DBImpl::CompactRange` first writes the memtable to a

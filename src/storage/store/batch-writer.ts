@@ -7,9 +7,10 @@
  */
 import { type Clock, yieldToEventLoop } from '../../common/clock.js';
 import { putUint56 } from '../../common/integers.js';
+import { BUCKETS } from '../../shard/slot.js';
 import type { BatchBuilder, OrderedStore } from '../engine/ordered-store.js';
 import type { BatchHistory } from './batch-history.js';
-import { NODE_RECORDS, nodeKey, TABLE_CODES, tableOfKey } from './encoding/keys.js';
+import { bucketOfKey, NODE_RECORDS, nodeKey, TABLE_CODES, tableOfKey } from './encoding/keys.js';
 import { encodeRecord } from './encoding/records.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { RecordCache } from './read/record-cache.js';
@@ -28,6 +29,12 @@ export interface PrefixCounter {
 
 type Fill = (batch: BatchBuilder) => Promise<void> | void;
 
+/** `CompactionDebt`, which documents the members. It cannot be imported here without a cycle. */
+interface BatchAdmission {
+  admit(bytes: number): Promise<void>;
+  onWritten(bucketBytes: Float64Array): void;
+}
+
 export interface BatchWriterOptions {
   readonly store: OrderedStore;
   readonly numbers: BatchHistory;
@@ -36,6 +43,8 @@ export interface BatchWriterOptions {
   readonly keyFilter: KeyFilter;
   /** Updated after a batch is written. Until then, its keys and values must not be modified. */
   readonly records: RecordCache;
+  /** Limits the garbage that synced batches leave on a nearly full disk. */
+  readonly debt: BatchAdmission;
   readonly clock: Clock;
   readonly onFatal: (error: unknown) => void;
   /** For tests; see LOSS_DETECTION_WINDOW_BYTES. */
@@ -107,7 +116,7 @@ export class BatchWriter {
 
   async #run(fill: Fill, sync: boolean): Promise<void> {
     if (this.#failure) throw this.#failure.error;
-    const { store, keyFilter, prefixes } = this.#options;
+    const { store, keyFilter, prefixes, debt } = this.#options;
     const batch = store.batch();
     const tracked = new TrackedBatch(batch, keyFilter);
     try {
@@ -120,10 +129,13 @@ export class BatchWriter {
       await batch.abandon();
       return;
     }
+    await debt.admit(tracked.bytes);
     const nextPrefix = prefixes.next;
     if (sync) this.#seal(tracked);
     await batch.write({ sync }).catch((error: unknown) => this.#fail(error));
     if (sync) prefixes.durable = Math.max(prefixes.durable, nextPrefix);
+    // An unsynced batch holds new records, such as those of a snapshot, so it replaces nothing.
+    if (sync) debt.onWritten(tracked.bucketBytes);
     this.written++;
     this.writtenBytes += tracked.bytes;
     // Not before the write, or a read in between could put the old record back into the cache.
@@ -166,6 +178,8 @@ function encodeUint56s(...numbers: number[]): Buffer {
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
 class TrackedBatch implements BatchBuilder {
   bytes = 0;
+  /** `bytes` by bucket. Node-level records, which are few and small, may be left out. */
+  readonly bucketBytes = new Float64Array(BUCKETS);
   /** The changes to table `keys`, in order. A null value is a deletion. */
   readonly keyRecords: { readonly key: Uint8Array; readonly value: Uint8Array | null }[] = [];
   readonly #batch: BatchBuilder;
@@ -177,15 +191,21 @@ class TrackedBatch implements BatchBuilder {
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
-    this.bytes += key.length + value.length;
+    this.#count(key, key.length + value.length);
     this.#keyFilter.add(key);
     if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value });
     this.#batch.put(key, value);
   }
 
   del(key: Uint8Array): void {
-    this.bytes += key.length;
+    this.#count(key, key.length);
     if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value: null });
     this.#batch.del(key);
+  }
+
+  #count(key: Uint8Array, bytes: number): void {
+    this.bytes += bytes;
+    const bucket = bucketOfKey(key);
+    if (bucket < BUCKETS) (this.bucketBytes[bucket] as number) += bytes;
   }
 }

@@ -19,6 +19,7 @@ import {
   ZERO_TERM,
 } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
+import { type DiskSpace, UNLIMITED_SPACE } from '../disk-space.js';
 import { isStoreCorruption, type OrderedStore, type StoreFailed } from '../engine/ordered-store.js';
 import { ReadErrorTracker } from '../engine/read-errors.js';
 import { DEFAULT_PAGE_BYTES } from '../tree/page.js';
@@ -28,9 +29,11 @@ import { BucketCounters } from './counters.js';
 import { encodeDescriptor } from './encoding/descriptor.js';
 import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
 import { ClearedKeyGc } from './gc/cleared-key-gc.js';
+import { CompactionDebt } from './gc/compaction-debt.js';
 import { BackgroundTasks, type GcContext } from './gc/context.js';
 import { PageGc } from './gc/page-gc.js';
-import { ReaderTracker, Reclaimer } from './gc/reclaimer.js';
+import { ReaderTracker } from './gc/reader-tracker.js';
+import { Reclaimer } from './gc/reclaimer.js';
 import { SpanGc } from './gc/span-gc.js';
 import {
   deleteDroppedReplica,
@@ -72,6 +75,8 @@ export interface NodeStateOptions extends FlusherOptions {
   readonly store: OrderedStore;
   readonly clock: Clock;
   readonly hooks: NodeStateHooks;
+  /** The free space on the store's disk. Default: unlimited. */
+  readonly disk?: DiskSpace | undefined;
   /** Memory shared by the key metadata cache and the key filter. Default: 16 MiB. */
   readonly keyCacheBytes?: number;
   /** The largest size of the cache of key records. Default: none. */
@@ -130,6 +135,7 @@ export class NodeState {
   readonly #pageGc: PageGc;
   readonly #clearedKeyGc: ClearedKeyGc;
   readonly #reclaimer: Reclaimer;
+  readonly #debt: CompactionDebt;
   readonly #gc: GcContext;
   readonly #readErrors: ReadErrorTracker;
   readonly #tasks: BackgroundTasks;
@@ -144,8 +150,8 @@ export class NodeState {
   #hold: Promise<void> | null = null;
 
   constructor(options: NodeStateOptions, opened: OpenedStore) {
-    const { clock } = options;
-    const readers = new ReaderTracker(options.store, () => this.#reclaimer.maybeCompact());
+    const { clock, disk = UNLIMITED_SPACE } = options;
+    const readers = new ReaderTracker(options.store, clock, () => this.releaseSpace());
     const { store } = readers;
     const hooks = wrapHooks(options.hooks, this.corrupt);
     this.pacer = new Pacer(store, clock);
@@ -157,7 +163,11 @@ export class NodeState {
     const caches = createKeyCaches(options, opened.nextPrefix);
     const pages = new PageStore(options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
     const records = new RecordCache(options.recordCacheBytes ?? 0, options.hashSeed);
+    const tasks = new BackgroundTasks(clock, hooks.onFatal);
+    this.#tasks = tasks;
+    this.#debt = new CompactionDebt({ store, disk, tasks, replicas: this.#replicas }, readers);
     this.#writer = new BatchWriter({
+      debt: this.#debt,
       clock,
       records,
       store,
@@ -199,9 +209,9 @@ export class NodeState {
       detachReplica: (group) => this.#replicas.unregister(group),
       findOwner: (storagePrefix, bucket) => this.#replicas.findOwner(storagePrefix, bucket),
     };
-    this.#tasks = new BackgroundTasks(clock, hooks.onFatal);
     this.#gc = {
       store,
+      disk,
       clock,
       pacer: this.pacer,
       writer: this.#writer,
@@ -408,9 +418,31 @@ export class NodeState {
     };
   }
 
-  /** While disk space is low, deleted data is compacted more eagerly. */
-  setDiskLow(low: boolean): void {
-    this.#reclaimer.setDiskLow(low);
+  /** Starts the compactions that are due. Call when disk space becomes low, which makes more of them due. */
+  releaseSpace(): void {
+    this.#reclaimer.releaseSpace();
+    this.#debt.maybeCompact();
+  }
+
+  /** See `DiskSpaceMonitor.makeRoom`. */
+  makeRoom(): Promise<void> {
+    return this.#gc.disk.makeRoom(0);
+  }
+
+  /** The disk space that a client's write may take, in bytes, even if only for a moment. */
+  get spareDiskBytes(): number {
+    return this.#gc.disk.spareBytes;
+  }
+
+  /**
+   * Back-pressure for leaders on a nearly full disk, where a flush may have to wait for a compaction.
+   * If apply paused, reads would wait too. So new writes wait instead.
+   *
+   * @param unappliedBytes - The size of the writes that the leader has evaluated but not applied.
+   */
+  admitsWrites(unappliedBytes: number): boolean {
+    if (!this.#reclaimer.diskLow) return true;
+    return !this.#debt.isWaitingForReader && this.#flusher.hasRoomFor(unappliedBytes);
   }
 
   /**

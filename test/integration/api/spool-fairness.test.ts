@@ -9,8 +9,7 @@ const MIB = 2 ** 20;
 const RESERVE_BYTES = 256 * MIB;
 
 beforeAll(() => {
-  // With the ballast file of 32 MiB, 65 MiB are available.
-  vi.spyOn(nodeDiskSpaceFs, 'freeBytes').mockResolvedValue(RESERVE_BYTES + 33 * MIB);
+  vi.spyOn(nodeDiskSpaceFs, 'freeBytes').mockResolvedValue(RESERVE_BYTES + 65 * MIB);
 });
 const node = useNode({
   engine: 'level',

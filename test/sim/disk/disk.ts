@@ -339,7 +339,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     return this.#disk.names.get(name)?.cache.length ?? 0;
   }
 
-  async fill(name: string, bytes: number): Promise<void> {
+  async resize(name: string, bytes: number): Promise<void> {
     await this.#step('fill');
     if (this.#disk.faults.freeBytes !== null) throw this.#disk.noSpaceError(this.#process);
     const created = new SimFile(Buffer.alloc(bytes));

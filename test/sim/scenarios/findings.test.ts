@@ -107,7 +107,7 @@ it('a full disk', async () => {
   await open();
   const { faults } = scenario.node(1).disk;
   const { freeBytes } = faults;
-  faults.freeBytes = 0.5 * scenario.cluster.plan.options.diskReserveBytes!;
+  faults.freeBytes = 0.5 * Number(scenario.cluster.plan.options.diskReserveBytes);
   await expectFinding('disk-full', [1], 'Grow the volume', 'degraded');
   faults.freeBytes = freeBytes;
   await expectResolved();

@@ -1,10 +1,11 @@
-/** Below the disk reserve, a script runs unless its writes grow the data. */
+/** Which writes a cluster accepts while disks are below the reserve. */
 
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import { sha1Hex } from '../../../src/kv/scripting/source.js';
+import { groupId } from '../../../src/shard/ids.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
@@ -12,6 +13,8 @@ import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const RESERVE_BYTES = 64 * 1024 * 1024;
+/** Above the working space of a small store (16 MiB), but with nothing to spare. */
+const NO_SPARE_BYTES = 19 * 1024 * 1024;
 const options = { balanceMs: 0, diskReserveBytes: RESERVE_BYTES };
 const UNLOCK = "if redis.call('get', 'a') == 'token' then redis.call('del', 'a') end";
 const LONG_LOOP = 'for i = 1, 3e6 do end';
@@ -23,8 +26,12 @@ const calls = (lines: string): string =>
     .map((line) => `redis.pcall('${line.replaceAll(' ', "', '")}')`)
     .join(' ');
 
-async function fillDisks(scenario: Scenario, nodes = scenario.cluster.nodes): Promise<void> {
-  for (const { disk } of nodes) disk.faults.freeBytes = RESERVE_BYTES / 2;
+async function fillDisks(
+  scenario: Scenario,
+  nodes = scenario.cluster.nodes,
+  freeBytes = RESERVE_BYTES / 2,
+): Promise<void> {
+  for (const { disk } of nodes) disk.faults.freeBytes = freeBytes;
   await scenario.until('the disks are low', () =>
     nodes.every(({ running }) => running?.raftStore?.health.diskSpaceLow),
   );
@@ -46,7 +53,8 @@ const STEPS = [
   [calls('append a x'), 'FULL'],
   [calls('rpush b '), 'FULL'],
   [calls(`del a, set new ${'x'.repeat(100)}`), 'FULL'],
-  [calls(`set d ${'y'.repeat(5000)}`), 'FULL'],
+  [calls(`set d ${'y'.repeat(5001)}`), 'FULL'],
+  [calls(`set d ${'y'.repeat(5000)}`), 'ran'],
   [calls('set new 1, del new'), 'ran'],
   [calls('lpop b'), 'ran'],
   [calls('del d, xadd c * event removed'), 'ran'],
@@ -118,7 +126,7 @@ it('loads new scripts while the script store is small', async () => {
 
   const loadAndAdd = buildExec([command('script|load', 'return 1'), script(calls('set a 1'))]);
   expect(await outcome(scenario, loadAndAdd)).toBe('FULL');
-  for (const [i, expected] of ['ran', 'ran', 'ran', 'FULL'].entries())
+  for (const [i, expected] of ['ran', 'ran', 'ran', 'ran', 'FULL'].entries())
     expect(await load(`return ${i} --${'x'.repeat(900_000)}`)).toBe(expected);
 });
 
@@ -135,4 +143,101 @@ it.each([1, 4])('judges concurrent scripts separately, with %i shards', async (s
     attempts.map((_, i) => (i % 2 === 0 ? 'ran' : 'FULL')),
   );
   expect(await scenario.execute(command('exists', 'a', 'b'))).toBe('0');
+});
+
+describe.each([1, 4])('without spare space, with %i shards', (shards) => {
+  it('accepts only the writes that need none', async () => {
+    const scenario = await Scenario.open({ options: { ...options, shards } });
+    const large = 'x'.repeat(5000);
+    await scenario.execute(command('mset', 'a', large, 'b', 'small', 'd', large));
+    await scenario.set('lock', 'token', ['PX', '600000']);
+    await scenario.execute(command('sadd', 'c', '1', '2', '3'));
+    await fillDisks(scenario, undefined, NO_SPARE_BYTES);
+    const steps = [
+      [command('expire', 'a', '600'), 'FULL'],
+      // The expiry index would grow.
+      [command('expire', 'b', '600'), 'FULL'],
+      [script(calls('expire b 600')), 'FULL'],
+      [script(`#!lua flags=allow-oom\n${calls('set new 1')}`), 'FULL'],
+      [command('getex', 'a', 'ex', '600'), 'FULL'],
+      [command('rename', 'a', 'e'), 'FULL'],
+      [command('move', 'a', '1'), 'FULL'],
+      [buildExec([command('del', 'b'), command('expire', 'd', '600')]), 'FULL'],
+      [command('expire', 'lock', '900'), 'ran'],
+      [command('srem', 'c', '1'), 'ran'],
+      [command('del', 'b', 'd'), 'ran'],
+    ] as const;
+    for (const [i, [request, expected]] of steps.entries())
+      expect(await outcome(scenario, request, 1 + (i % 3)), `step ${i}`).toBe(expected);
+    await fillDisks(scenario);
+    await scenario.advance(1000);
+    for (const [request] of steps.slice(4, 6)) expect(await outcome(scenario, request)).toBe('ran');
+  });
+});
+
+it('refuses a long command that does not fit, even above the reserve', async () => {
+  const small = { balanceMs: 0, shards: 4, diskReserveBytes: 256 * 1024 };
+  const scenario = await Scenario.open({ options: small });
+  const write = (bytes: number) =>
+    script(`redis.call('set', 'a', string.rep('x', ${bytes})) ${LONG_LOOP}`);
+  await scenario.advance(3000);
+  for (const { disk } of scenario.cluster.nodes) disk.faults.freeBytes = 512 * 1024;
+  await scenario.advance(2000);
+  expect(await outcome(scenario, write(300_000))).toBe('FULL');
+  expect(await outcome(scenario, write(100_000))).toBe('ran');
+});
+
+describe('a leader with a larger disk than its followers', () => {
+  async function open() {
+    const scenario = await Scenario.open({ options });
+    await scenario.set('a', 'x'.repeat(5000));
+    const followers = scenario.cluster.nodes.filter((node) => node !== scenario.leader(1));
+    return { scenario, followers };
+  }
+
+  it('is not held back by one of them', async () => {
+    const { scenario, followers } = await open();
+    await fillDisks(scenario, followers.slice(1), NO_SPARE_BYTES);
+    await scenario.advance(1000);
+    expect(await outcome(scenario, command('set', 'b', '1'))).toBe('ran');
+  });
+
+  it('does not fill a majority, so that deletes can still commit', async () => {
+    const { scenario, followers } = await open();
+    await fillDisks(scenario, followers, NO_SPARE_BYTES);
+    await scenario.advance(1000);
+    await expect(scenario.awaitReply(scenario.send(command('set', 'b', '1')))).rejects.toThrow(
+      'most replicas of shard 1 are below their disk reserve',
+    );
+    expect(await outcome(scenario, command('expire', 'a', '600'))).toBe('FULL');
+    expect(await outcome(scenario, command('del', 'a'))).toBe('ran');
+    for (const { disk } of followers) disk.faults.freeBytes = null;
+    await scenario.set('b', '1');
+  });
+});
+
+it('keeps the log for a follower that restarts, since it has no room for a snapshot', async () => {
+  const scenario = await Scenario.open({ options: { ...options, maxInflightBytes: 32 * 1024 } });
+  await scenario.set('{k}0', 'x'.repeat(4000));
+  // The leader retains no more log for a silent follower than twice the shard's data.
+  await scenario.set('other', 'x'.repeat(100_000));
+  await fillDisks(scenario);
+  await scenario.advance(1000);
+  const leader = scenario.leader(1)!;
+  const follower = scenario.cluster.nodes.find((node) => node !== leader)!;
+  const log = (node: typeof leader) => node.running!.raftStore!.replicas.get(groupId(1))!.view();
+  const { lastIndex } = log(follower);
+  follower.kill('the test restarts it', false);
+  let renames = 0;
+  const rename = () => command('rename', `{k}${renames}`, `{k}${renames + 1}`);
+  while (renames < 100 && (await outcome(scenario, rename(), leader.id)) === 'ran') {
+    renames++;
+    await scenario.advance(100);
+  }
+  expect(renames).toBeLessThan(20);
+  expect(await outcome(scenario, command('del', 'missing'), leader.id)).toBe('ran');
+  await scenario.advance(3000);
+  expect(log(leader).lastCompacted.index).toBeLessThanOrEqual(lastIndex);
+  follower.start();
+  await scenario.execute(rename(), leader);
 });

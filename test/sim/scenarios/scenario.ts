@@ -46,7 +46,6 @@ const SIZES = {
   segmentBytes: 32 * 1024,
   keyCacheBytes: 1 << 20,
   diskReserveBytes: 256 * 1024,
-  ballastBytes: 32 * 1024,
 };
 
 /** A plan in which every field that affects scenarios is fixed. */

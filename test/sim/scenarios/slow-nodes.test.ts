@@ -167,7 +167,8 @@ it('a leader with a full disk prefers a slow successor to refusing writes', asyn
   const scenario = await open();
   for (const id of [2, 3]) setDiskLatency(scenario, id, 100);
   await writeFor(scenario, REACTION_MS);
-  scenario.node(1).disk.faults.freeBytes = 0.5 * scenario.cluster.plan.options.diskReserveBytes!;
+  scenario.node(1).disk.faults.freeBytes =
+    0.5 * Number(scenario.cluster.plan.options.diskReserveBytes);
   await scenario.until('another node leads', () => (scenario.leader()?.id ?? 1) !== 1, 8_000);
   await writeFor(scenario, 1_000);
 });

@@ -12,7 +12,8 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 
 it.each([
   ['small SSTables when disk space is short', 60 * MIB, 4],
-  ['large SSTables when disk space is plentiful', 1000 * MIB, 1],
+  ['SSTables for a compaction that fits in the reserve of a small disk', 1000 * MIB, 2],
+  ['large SSTables when disk space is plentiful', 20_000 * MIB, 1],
 ])('makes %s', async (_, free, tables) => {
   dir = await mkdtemp(join(tmpdir(), 'rkv-table-size-'));
   const store = await openLevelStore(dir, { freeBytes: async () => free });

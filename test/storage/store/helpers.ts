@@ -14,6 +14,7 @@ import {
   term,
 } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
+import type { DiskSpace, DiskSpaceLevel } from '../../../src/storage/disk-space.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { type NodeStateOptions, openNodeState } from '../../../src/storage/store/node-state.js';
@@ -109,11 +110,21 @@ export function testClock(): Clock {
   };
 }
 
+/** Disk space that a test sets by hand. */
+export class TestDisk implements DiskSpace {
+  level: DiskSpaceLevel = 'ok';
+  spareBytes = 2 ** 30;
+  check = async () => this.level;
+  makeRoom = async () => undefined;
+}
+
 /** Opens a node state that, by default, does not flush on a timer. */
 export async function openState(options: Partial<NodeStateOptions> = {}) {
   const store = options.store ?? (await openMemoryStore());
   const hooks = (options.hooks as RecordingHooks | undefined) ?? recordingHooks();
+  const disk = new TestDisk();
   const state = await openNodeState({
+    disk,
     clock: testClock(),
     flushAgeMs: NEVER_MS,
     hashSeed: 1,
@@ -121,7 +132,12 @@ export async function openState(options: Partial<NodeStateOptions> = {}) {
     store,
     hooks,
   });
-  return { store, hooks, state };
+  /** Changes the level as the node does. */
+  const setDiskLow = (isLow: boolean): void => {
+    disk.level = isLow ? 'low' : 'ok';
+    if (isLow) state.releaseSpace();
+  };
+  return { store, hooks, state, disk, setDiskLow };
 }
 
 /** A state with one empty shard of all buckets. */

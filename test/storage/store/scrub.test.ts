@@ -68,20 +68,20 @@ describe('the scrub', () => {
 
   it('stops while disk space is low', async () => {
     const store = await openMemoryStore();
-    const { state, shard } = await openShard({ store });
+    const { state, setDiskLow, shard } = await openShard({ store });
     for (let i = 0; i < 60; i++) await put(shard, `{one}:${i}`, Buffer.alloc(30_000, i));
     // A full scrub would take a minute at this rate.
     const reading = state.scrub(GROUP, { bytesPerSecond: 30_000 });
     await state.flush();
     await endOfTurn();
-    state.setDiskLow(true);
+    setDiskLow(true);
     expect(await reading).toMatchObject({ problem: null });
     expect((await reading).records).toBeLessThan(60);
     expect(await state.scrub(GROUP, { bytesPerSecond: 1e9 })).toMatchObject({
       buckets: 0,
       records: 0,
     });
-    state.setDiskLow(false);
+    setDiskLow(false);
     expect(await state.scrub(GROUP, { bytesPerSecond: 1e9 })).toMatchObject({ records: 60 });
     await state.close();
   });

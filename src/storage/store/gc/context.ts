@@ -2,6 +2,7 @@
 
 import { RkvError } from '../../../api/errors.js';
 import { type Clock, sleep } from '../../../common/clock.js';
+import type { DiskSpace } from '../../disk-space.js';
 import { isStoreCorruption, type OrderedStore } from '../../engine/ordered-store.js';
 import { isReadFailure, READ_BACKOFF } from '../../engine/read-errors.js';
 import type { BatchWriter } from '../batch-writer.js';
@@ -11,6 +12,7 @@ import type { ReplicaRegistry } from '../replica-registry.js';
 
 export interface GcContext {
   readonly store: OrderedStore;
+  readonly disk: DiskSpace;
   readonly clock: Clock;
   readonly pacer: Pacer;
   readonly writer: BatchWriter;

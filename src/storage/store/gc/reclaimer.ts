@@ -15,12 +15,13 @@ import type { ShardStore } from '../shard-store.js';
 import { fullSpan, spanRange, spansOverlap } from '../spans.js';
 import type { GcContext } from './context.js';
 import type { PageGc } from './page-gc.js';
+import type { ReaderTracker } from './reader-tracker.js';
 
 const MIB = 1024 * 1024;
 /** Smaller amounts are left to LevelDB's automatic compaction. */
 const MIN_RECLAIM_BYTES = 16 * MIB;
 /** Approximate amount of data per manual compaction. */
-const SLICE_BYTES = 64 * MIB;
+export const SLICE_BYTES = 64 * MIB;
 /** Size of a key record beyond its key and value. */
 const KEY_OVERHEAD_BYTES = DATA_KEY_HEADER_BYTES + KEY_META_BYTES + CRC_BYTES;
 const EMPTY_RANGE = { gte: ALL_PREFIXES.lt, lt: ALL_PREFIXES.lt };
@@ -44,7 +45,8 @@ export class Reclaimer {
   #mayHaveObsoleteFiles = false;
   /** Storage prefixes below this await the bloat check; 0 if no check is pending. */
   #bloatCheckEnd = 0;
-  diskLow = false;
+  /** `OrderedStore.tableBytesWritten` when obsolete files were last deleted. */
+  #tableBytesAtCleanup = 0;
 
   constructor(context: GcContext, readers: ReaderTracker, pageGc: PageGc) {
     this.#context = context;
@@ -57,11 +59,25 @@ export class Reclaimer {
     return this.#queue.length > 0 && !this.#running;
   }
 
-  setDiskLow(low: boolean): void {
-    this.diskLow = low;
-    if (!low) return;
-    this.#mayHaveObsoleteFiles = true;
+  get diskLow(): boolean {
+    return this.#context.disk.level !== 'ok';
+  }
+
+  /** Call when the last reader closes, and when disk space becomes low. */
+  releaseSpace(): void {
+    // LevelDB's own compactions leave obsolete files too. Normally its next one deletes them, but a
+    // full disk may accept no write that would cause another.
+    const tableBytes = this.diskLow ? this.#context.store.tableBytesWritten?.() : undefined;
+    if (tableBytes !== undefined && tableBytes !== this.#tableBytesAtCleanup) {
+      this.#tableBytesAtCleanup = tableBytes;
+      this.#mayHaveObsoleteFiles = true;
+    }
     this.maybeCompact();
+  }
+
+  /** With little disk space, deletions that are spread over many shards must be reclaimed too. */
+  get #minReclaimBytes(): number {
+    return MIN_RECLAIM_BYTES / (this.diskLow ? Math.max(1, this.#context.replicas.shards.size) : 1);
   }
 
   /** Checks the storage prefixes below `end` for uncompacted deletes once GC is idle. */
@@ -73,7 +89,7 @@ export class Reclaimer {
   /**
    * Compacts shards that have shrunk to half their peak size. When disk space is low,
    * `MIN_RECLAIM_BYTES` of deletions is enough, so that deleting data lets the node recover. Called
-   * after deletes are written and when the last reader closes.
+   * after deletes are written.
    */
   maybeCompact(): void {
     if (this.#pageGc.size > 0) return;
@@ -85,8 +101,8 @@ export class Reclaimer {
       const peak = this.#peaks.get(shard);
       // Data that moved to a split child was not deleted.
       const deletedBytes = peak?.rangeEpoch === rangeEpoch ? peak.bytes - bytes : 0;
-      if (deletedBytes > 0 && deletedBytes < Math.max(MIN_RECLAIM_BYTES, this.diskLow ? 0 : bytes))
-        continue;
+      const minBytes = Math.max(this.#minReclaimBytes, this.diskLow ? 0 : bytes);
+      if (deletedBytes > 0 && deletedBytes < minBytes) continue;
       this.#peaks.set(shard, { rangeEpoch, bytes });
       if (deletedBytes > 0) this.compact(spans, deletedBytes + bytes);
     }
@@ -94,7 +110,7 @@ export class Reclaimer {
 
   /** Queues compaction of spans that held `bytes` before the deletions. */
   compact(spans: readonly Span[], bytes: number): void {
-    if (bytes < MIN_RECLAIM_BYTES) return;
+    if (bytes < this.#minReclaimBytes) return;
     this.#queue.push({ ranges: Array.from(sliceSpans(spans, bytes), spanRange), flushed: false });
     this.#runNext();
   }
@@ -179,9 +195,10 @@ export class Reclaimer {
     }
   }
 
-  #compactSlice(range: StoreRange): Promise<void> {
-    const { store, pacer } = this.#context;
-    return this.diskLow ? store.compact(range) : pacer.run(() => store.compact(range));
+  async #compactSlice(range: StoreRange): Promise<void> {
+    const { store, pacer, disk } = this.#context;
+    await disk.makeRoom(0);
+    await (this.diskLow ? store.compact(range) : pacer.run(() => store.compact(range)));
   }
 }
 
@@ -264,63 +281,4 @@ function liveBytesIn(shards: Iterable<ShardStore>, slice: Span): number {
     }
   }
   return sum;
-}
-
-/**
- * Counts a store's open snapshots and iterators. Disk space that a reader can still see cannot be
- * reclaimed, so compaction waits until there are none.
- */
-export class ReaderTracker {
-  /** The wrapped store. Only readers opened through it are counted. */
-  readonly store: OrderedStore;
-  #openCount = 0;
-
-  /** @param onIdle - Called when the last open reader closes. */
-  constructor(store: OrderedStore, onIdle: () => void) {
-    this.store = {
-      getSync: (key) => store.getSync(key),
-      getIfCached: store.getIfCached?.bind(store),
-      tables: store.tables,
-      tableBytesWritten: store.tableBytesWritten,
-      getMany: (keys) => store.getMany(keys),
-      batch: () => store.batch(),
-      iterate: (range) => {
-        const iterator = store.iterate(range);
-        return {
-          next: (count) => iterator.next(count),
-          seek: (key) => iterator.seek(key),
-          close: this.#track(() => iterator.close(), onIdle),
-        };
-      },
-      makeDurable: () => store.makeDurable(),
-      size: (range) => store.size(range),
-      compact: (range) => store.compact(range),
-      close: () => store.close(),
-      snapshot: () => {
-        const snapshot = store.snapshot();
-        return {
-          iterate: (range) => snapshot.iterate(range),
-          getMany: (keys) => snapshot.getMany(keys),
-          close: this.#track(() => snapshot.close(), onIdle),
-        };
-      },
-    };
-  }
-
-  /** Counts a new reader and returns the function that closes it. */
-  #track(close: () => Promise<void>, onIdle: () => void): () => Promise<void> {
-    let closed = false;
-    this.#openCount++;
-    return async () => {
-      await close();
-      if (closed) return;
-      closed = true;
-      this.#openCount--;
-      if (this.#openCount === 0) onIdle();
-    };
-  }
-
-  get isIdle(): boolean {
-    return this.#openCount === 0;
-  }
 }

@@ -99,6 +99,12 @@ export class Flusher {
     return full;
   }
 
+  /** Whether this many more bytes would use less than half of the room before apply has to pause. */
+  hasRoomFor(bytes: number): boolean {
+    const pending = this.#overlay.activeBytes + this.#context.pages.dirtyBytes;
+    return this.#running === null || pending + bytes < this.#options.writeStallBytes / 2;
+  }
+
   /** Cumulative milliseconds that apply has waited for flushes, including a wait in progress. */
   get stallMs(): number {
     const now = this.#context.clock.monotonic();

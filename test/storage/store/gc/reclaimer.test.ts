@@ -1,18 +1,19 @@
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../src/common/clock.js';
-import { revision, storagePrefix } from '../../../../src/shard/ids.js';
+import { groupId, revision, storagePrefix } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../../src/storage/engine/ordered-store.js';
 import { BucketCounters } from '../../../../src/storage/store/counters.js';
 import { bucketOfKey, storagePrefixOf } from '../../../../src/storage/store/encoding/keys.js';
 import { BackgroundTasks } from '../../../../src/storage/store/gc/context.js';
-import { ReaderTracker, Reclaimer } from '../../../../src/storage/store/gc/reclaimer.js';
+import { ReaderTracker } from '../../../../src/storage/store/gc/reader-tracker.js';
+import { Reclaimer } from '../../../../src/storage/store/gc/reclaimer.js';
 import { Pacer } from '../../../../src/storage/store/pacer.js';
 import type { ShardStore } from '../../../../src/storage/store/shard-store.js';
 import { fullSpan } from '../../../../src/storage/store/spans.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
-import { del, descriptorAt, GROUP, openShard, put } from '../helpers.js';
+import { del, descriptorAt, GROUP, openShard, put, TestDisk } from '../helpers.js';
 
 const MIB = 1024 * 1024;
 const VALUE = 'x'.repeat(MIB);
@@ -24,6 +25,8 @@ async function spyStore() {
   const fileCleanups: number[] = [];
   const store = {
     ...base,
+    // Any other number than at the last cleanup means that a compaction may have left files.
+    tableBytesWritten: () => 1,
     compact: async (range: StoreRange) => {
       // Compacting an empty range only deletes obsolete files.
       if (Buffer.compare(range.gte, range.lt) === 0) fileCleanups.push(compacted.length);
@@ -67,7 +70,14 @@ function createReclaimer(
 ): Reclaimer {
   const tasks = new BackgroundTasks(systemClock, expect.unreachable as never);
   const pacer = new Pacer(readers.store, systemClock);
-  const context = { store: readers.store, pacer, replicas: { shards }, flusher: { flush }, tasks };
+  const context = {
+    store: readers.store,
+    pacer,
+    replicas: { shards },
+    flusher: { flush },
+    tasks,
+    disk: new TestDisk(),
+  };
   return new Reclaimer(context as never, readers, { size: 0 } as never);
 }
 
@@ -89,11 +99,23 @@ describe('Reclaimer', () => {
   });
 
   it('compacts sooner when disk space is low', async () => {
-    const { state, shard, compacted } = await filled(60);
+    const { state, setDiskLow, shard, compacted } = await filled(60);
     await remove(shard, 0, 20);
     await state.flush();
     expect(compacted).toEqual([]);
-    state.setDiskLow(true);
+    setDiskLow(true);
+    await expect.poll(() => compacted.length).toBeGreaterThan(0);
+    expectFullyCompacted(compacted, shard);
+    await state.close();
+  });
+
+  it('reclaims deletions that are spread over small shards when disk space is low', async () => {
+    const { state, shard, compacted, setDiskLow } = await filled(10);
+    for (const id of [2, 3, 4])
+      state.create(descriptorAt(state.allocatePrefix(), { shard: groupId(id) }));
+    await remove(shard, 0, 5);
+    await state.flush();
+    setDiskLow(true);
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
     expectFullyCompacted(compacted, shard);
     await state.close();
@@ -131,7 +153,7 @@ describe('Reclaimer', () => {
     const written = new Promise<void>((resolve) => {
       write = resolve;
     });
-    const readers = new ReaderTracker(store, () => reclaimer.maybeCompact());
+    const readers = new ReaderTracker(store, systemClock, () => reclaimer.maybeCompact());
     const reclaimer = createReclaimer(readers, [], () => written);
     reclaimer.compact([fullSpan(storagePrefix(1))], 20 * MIB);
     const reader = readers.store.snapshot();
@@ -146,7 +168,7 @@ describe('Reclaimer', () => {
     const { store, compacted } = await spyStore();
     const counters = new BucketCounters();
     const shard = { counters, descriptor: descriptorAt(storagePrefix(1)) } as ShardStore;
-    const readers = new ReaderTracker(store, () => undefined);
+    const readers = new ReaderTracker(store, systemClock, () => undefined);
     const reclaimer = createReclaimer(readers, [shard], async () => undefined);
     Object.assign(counters.getOrCreate(0, 0), { keys: 400_000, bytes: 4 * MIB });
     reclaimer.maybeCompact();
@@ -170,13 +192,13 @@ describe('Reclaimer', () => {
   });
 
   it('deletes obsolete files after readers close', async () => {
-    const { state, shard, compacted, tidied: fileCleanups } = await filled(20);
+    const { state, setDiskLow, shard, compacted, tidied: fileCleanups } = await filled(20);
     await remove(shard, 0, 20);
     await state.flush();
     await expect.poll(() => fileCleanups.length).toBe(1);
     expectFullyCompacted(compacted, shard);
     const reader = await state.snapshot(GROUP);
-    state.setDiskLow(true);
+    setDiskLow(true);
     await state.flush();
     expect(fileCleanups.length).toBe(1);
     await reader.close();
