@@ -5,6 +5,8 @@ import type { BackupManifest, RangeRevision } from './backup.js';
 export const ARCHIVE_LEASE_MS = 15_000;
 /** The longest pause of writes that a mark may ask for. */
 export const MAX_MARK_PAUSE_MS = 1000;
+/** The longest time that a FLUSHDB or FLUSHALL waits for the archiver's mark. */
+export const MAX_FLUSH_WAIT_MS = 2000;
 
 /** The time between marks, unless `--interval` is set. */
 export const DEFAULT_MARK_INTERVAL_MS = 10_000;
@@ -62,4 +64,6 @@ export interface ReadChangesReply {
   readonly gap: 'none' | 'possible' | 'certain';
   /** Increases with every change to the users. */
   readonly usersVersion: number;
+  /** Whether a FLUSHDB or FLUSHALL is waiting for this node to take a mark. */
+  readonly isFlushWaiting: boolean;
 }

@@ -23,6 +23,7 @@ export const Phase = {
   replication: 12,
   applyLag: 13,
   publish: 14,
+  archiveMark: 15,
 } as const;
 export type Phase = (typeof Phase)[keyof typeof Phase];
 export const PHASE_NAMES = Object.keys(Phase);

@@ -8,6 +8,7 @@ import { type MemoryStatus, NO_ADDRESSES } from '../api/status.js';
 import { ArchiveService } from '../cluster/backup/archive-service.js';
 import { BackupService } from '../cluster/backup/backup-service.js';
 import { ChangeBuffer } from '../cluster/backup/change-buffer.js';
+import { FlushMarks } from '../cluster/backup/flush-marks.js';
 import { RestoreService } from '../cluster/backup/restore-service.js';
 import { Balancer } from '../cluster/balancer/balancer.js';
 import { BlockingService } from '../cluster/blocking/blocking-service.js';
@@ -250,12 +251,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   );
   closers.push(async () => longCommands.close());
   const { runCommand } = raftStore.scheduler;
+  const flushMarks = new FlushMarks({ ...cluster, messenger });
   const shardRouter = new ShardRouter({
     routing,
     pubsub,
     scheduler,
     runCommand,
     longCommands,
+    flushMarks,
     scriptLog: createScriptLog(clock, logger),
   });
   const router = new ScriptRouter(
@@ -283,7 +286,10 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     keyChanges.onApplied(group, batches);
   });
   closers.push(() => blocking.close());
-  const archive = new ArchiveService({ ...cluster, messenger, randomBytes }, changeBuffer);
+  const archive = new ArchiveService(
+    { ...cluster, messenger, flushMarks, randomBytes },
+    changeBuffer,
+  );
   closers.push(() => archive.close());
   environment.observer?.blocking?.(blocking);
   environment.observer?.longCommands?.(longCommands);
@@ -315,6 +321,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const backup = new BackupService({
     ...cluster,
     messenger,
+    flushMarks,
     randomBytes,
     store: storage.state,
     dataDir: context.dataDir,
@@ -379,6 +386,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         damageChecks,
         delayChecks,
         poller,
+        flushMarks,
         local.diskSpace,
       ];
       for (const task of tasks) task.stop();

@@ -55,7 +55,7 @@ function follow({ name }: LocalCluster, flags: string[] = [], env = {}) {
 }
 
 it('brings back 1,000 orders after FLUSHALL by the runbook, with only the backup right', async () => {
-  const cluster = await sandbox.up(['-n', '1', '--shards', '1']);
+  const cluster = await sandbox.up(['-n', '1', '--shards', '4']);
   const password = 'the-password';
   const env = { RKV_CLUSTER: cluster.name, RKV_USER: 'admin', RKV_PASSWORD: password };
   await redisOf(cluster).acl('SETUSER', 'admin', 'on', `>${password}`, '~*', '&*', '+@all');

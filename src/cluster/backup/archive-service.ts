@@ -25,10 +25,12 @@ import type { Messenger, RemoteCall } from '../peers/messenger.js';
 import type { ChangeBuffer } from './change-buffer.js';
 import { readRecords } from './change-record.js';
 import { ChangeRecorder } from './change-recorder.js';
+import type { FlushMarks } from './flush-marks.js';
 import { Position } from './position.js';
 
 interface Deps extends ClusterContext {
   readonly messenger: Messenger;
+  readonly flushMarks: Pick<FlushMarks, 'onPoll'>;
   readonly randomBytes: (length: number) => Uint8Array;
 }
 
@@ -157,13 +159,13 @@ export class ArchiveService {
    * @throws {RkvError} `USAGE` for a malformed position; `CONFLICT` if the cluster version is too low.
    */
   async read(request: ReadChangesRequest, timeoutMs: number): Promise<ReadChangesReply> {
-    const { meta } = this.#deps;
+    const { meta, flushMarks } = this.#deps;
     checkArchiveVersion(meta.clusterVersion);
     const position = new Position(request.after);
     const offers = await this.#collectOffers(request);
     const usersVersion = meta.metadata.users?.version ?? 0;
     if (offers.some(({ hasDiverged }) => hasDiverged))
-      return { records: EMPTY_BYTES, gap: 'certain', usersVersion };
+      return { records: EMPTY_BYTES, gap: 'certain', usersVersion, isFlushWaiting: false };
     const gap = findGap(position, offers, offers.length === meta.metadata.nodes.length);
     const parts: Uint8Array[] = [];
     let bytes = 0;
@@ -178,7 +180,12 @@ export class ArchiveService {
       bytes += records.length;
       if (bytes >= FULL_REPLY_BYTES) break;
     }
-    return { records: Buffer.concat(parts), gap, usersVersion };
+    return {
+      records: Buffer.concat(parts),
+      gap,
+      usersVersion,
+      isFlushWaiting: flushMarks.onPoll(),
+    };
   }
 
   async close(): Promise<void> {

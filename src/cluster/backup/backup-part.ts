@@ -18,12 +18,14 @@ import type { ClusterContext } from '../context.js';
 import type { DataDir } from '../membership/data-dir.js';
 import { BARRIER_READ } from '../metadata/linearizable-read.js';
 import type { Messenger } from '../peers/messenger.js';
+import type { FlushMarks } from './flush-marks.js';
 import { readChunks } from './read-chunks.js';
 
 export interface BackupServiceDeps extends ClusterContext {
   readonly store: Pick<NodeState, 'openKeyView'>;
   readonly dataDir: Pick<DataDir, 'identity'>;
   readonly messenger: Messenger;
+  readonly flushMarks: Pick<FlushMarks, 'releaseAfter'>;
   readonly users: { records(): Promise<readonly UserRecord[]> };
   readonly randomBytes: (length: number) => Uint8Array;
 }

@@ -87,7 +87,9 @@ export class BackupService {
    */
   async mark(pauseMs: number): Promise<Mark> {
     checkArchiveVersion(this.#deps.meta.clusterVersion);
-    const { manifest, position } = await this.#attempt(Math.min(pauseMs, MAX_MARK_PAUSE_MS), true);
+    const { manifest, position } = await this.#deps.flushMarks.releaseAfter(() =>
+      this.#attempt(Math.min(pauseMs, MAX_MARK_PAUSE_MS), true),
+    );
     this.release(manifest.id);
     return { manifest, position };
   }

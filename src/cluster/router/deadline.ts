@@ -4,7 +4,7 @@
  *
  * | Delay | The request gets | Which requests |
  * |---|---|---|
- * | `back-pressure` | The time back | Patient ones |
+ * | `back-pressure`, `archive-mark` | The time back | Patient ones |
  * | `transfer` | The time that a narrow link needs | Patient ones |
  * | `rebalance` | A timeout from its shards' last progress | Patient ones |
  * | `long-command`, `write-group` | The time back | All |
@@ -32,6 +32,8 @@ const MIN_REMAINING_MS = 1000;
 export type Delay =
   /** The request has waited for admission, or for a write window. */
   | { readonly reason: 'back-pressure'; readonly waitedMs: number }
+  /** A flush has waited for the archiver to take a mark. */
+  | { readonly reason: 'archive-mark'; readonly waitedMs: number }
   /** It is about to be sent, and shares the links with this many bytes of large writes. */
   | { readonly reason: 'transfer'; readonly bytes: number }
   /** It has waited for a long command, directly or behind a write that does. */
@@ -58,6 +60,7 @@ export function deadlineAfter(
 ): MonoMs {
   switch (delay.reason) {
     case 'back-pressure':
+    case 'archive-mark':
       return isPatient(requester) ? ((deadline + delay.waitedMs) as MonoMs) : deadline;
     case 'transfer':
       if (!isPatient(requester)) return deadline;

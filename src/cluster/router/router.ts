@@ -30,6 +30,7 @@ import {
   type StepRunner,
   type Steps,
 } from '../../common/steps.js';
+import type { MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
@@ -46,6 +47,7 @@ import {
 import type { Replied } from '../../kv/routing.js';
 import { contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
+import type { FlushMarks } from '../backup/flush-marks.js';
 import type { AttemptDeps } from '../txn/attempt.js';
 import { Coordinator } from '../txn/coordinator.js';
 import { KnownRevisions } from '../txn/known-revisions.js';
@@ -64,6 +66,11 @@ import type { Routed, RoutedResponse, Router } from './types.js';
 type Done = (response: RoutedResponse) => void;
 type OnResult = (result: Result | RkvError) => void;
 
+interface Deps extends Omit<AttemptDeps, 'operations' | 'resolver' | 'revisions'> {
+  readonly scriptLog: ScriptLog;
+  readonly flushMarks: Pick<FlushMarks, 'isNeeded' | 'waitForMark'>;
+}
+
 const NO_BUCKETS: readonly number[] = [];
 const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
@@ -75,17 +82,17 @@ export class ShardRouter implements Router {
   readonly #coordinator: Coordinator;
   readonly #pubsub: AttemptDeps['pubsub'];
   readonly #scriptLog: ScriptLog;
+  readonly #flushMarks: Deps['flushMarks'];
   readonly #scheduler: StepRunner;
   readonly #scans: Semaphore;
 
-  constructor(
-    deps: Omit<AttemptDeps, 'operations' | 'resolver' | 'revisions'> & { scriptLog: ScriptLog },
-  ) {
+  constructor(deps: Deps) {
     const { routing, pubsub, scheduler } = deps;
     this.#context = new RoutingContext(routing);
     this.spans = new SpanSampler((bucket) => routing.route(bucket)?.group);
     this.#pubsub = pubsub;
     this.#scriptLog = deps.scriptLog;
+    this.#flushMarks = deps.flushMarks;
     this.#scheduler = scheduler;
     this.#scans = new Semaphore(() => routing.clock.monotonic(), SCAN_CONCURRENCY);
     this.operations = new OperationClient(this.#context, scheduler);
@@ -205,13 +212,37 @@ export class ShardRouter implements Router {
       plan.buckets && contains(requested, plan.buckets.first) ? plan.buckets : requested;
     const { isScan, merge } = plan;
     const work = { ...command, buckets };
-    scatterGather(this.#context, { ...routed, work }, isScan ? this.#scans : null, (all) =>
-      done(
-        all instanceof RkvError
-          ? all
-          : merge((all as Replied<SingleResult>[]).map(({ reply }) => reply)),
-      ),
-    );
+    const send = (deadline: MonoMs): void =>
+      scatterGather(
+        this.#context,
+        { ...routed, deadline, work },
+        isScan ? this.#scans : null,
+        (all) =>
+          done(
+            all instanceof RkvError
+              ? all
+              : merge((all as Replied<SingleResult>[]).map(({ reply }) => reply)),
+          ),
+      );
+    const isFlush = command.name === 'flushdb' || command.name === 'flushall';
+    if (isFlush && this.#flushMarks.isNeeded) void this.#waitForMark(routed).then(send);
+    else send(routed.deadline);
+  }
+
+  /**
+   * Lets the archiver take a mark before a flush, and returns the flush's deadline after that. A
+   * client's own deadline cannot move, so the wait leaves at least half of the time for the flush.
+   */
+  async #waitForMark(routed: Routed): Promise<MonoMs> {
+    const { clock } = this.#context.routing;
+    const startedAt = clock.monotonic();
+    routed.trace?.enter(Phase.archiveMark, startedAt);
+    await this.#flushMarks.waitForMark((routed.deadline - startedAt) / 2);
+    routed.trace?.enter(Phase.routing);
+    return deadlineAfter(routed, {
+      reason: 'archive-mark',
+      waitedMs: clock.monotonic() - startedAt,
+    });
   }
 
   async #publishNow({ trace }: Routed, { name, args }: CommandRequest): Promise<Reply> {

@@ -155,7 +155,23 @@ export class Archiver {
       if (mark !== null) await this.#addMark(mark);
       if (isFullDue) await this.#startChain();
     }
-    if ((await this.#read(null)) < FULL_REPLY_BYTES / 2) await this.#wait(POLL_MS);
+    const bytes = await this.#read(null);
+    if (this.#marks.isDueForFlush) await this.#markBeforeFlush();
+    else if (bytes < FULL_REPLY_BYTES / 2)
+      await this.#wait(this.#marks.expectsFlush ? CATCH_UP_POLL_MS : POLL_MS);
+  }
+
+  /**
+   * Takes a mark for a waiting flush. If only flushes have followed the last point, that point has all
+   * that this flush deletes, and the new mark is dropped. A burst of flushes thus shares one point.
+   * Only the mark can show this: a write that was acknowledged a moment ago may not have been read yet.
+   */
+  async #markBeforeFlush(): Promise<void> {
+    const mark = await this.#marks.takeForFlush();
+    if (mark === null) return;
+    await this.#readUpTo(mark);
+    if (this.#chains.some(({ writer }) => writer.cursor.hasWritesAfterPoint))
+      await this.#addMark(mark);
   }
 
   /** Takes a last mark, and waits for the uploads. */
@@ -219,6 +235,7 @@ export class Archiver {
       for (const { writer } of this.#chains) writer.addRecord(record);
     if (reply.usersVersion !== (this.#usersVersion ?? reply.usersVersion)) this.#marks.expedite();
     this.#usersVersion = reply.usersVersion;
+    this.#marks.isFlushWaiting = reply.isFlushWaiting;
     const now = this.#context.clock.monotonic();
     // Without the lease, a successor may have archived the changes, or their nodes may be down.
     const gap = this.#lease.isHeld ? reply.gap : 'none';
@@ -230,7 +247,13 @@ export class Archiver {
   }
 
   /** Reads exactly up to the mark, and adds it to the chains that are still open then. */
-  async #addMark({ manifest, position }: Mark): Promise<void> {
+  async #addMark(mark: Mark): Promise<void> {
+    await this.#readUpTo(mark);
+    for (const { writer } of this.#chains) writer.addMark(mark.manifest);
+    await this.#seal();
+  }
+
+  async #readUpTo({ position }: Mark): Promise<void> {
     const target = new Position(position);
     for (let [chain] = this.#chains; chain !== undefined; [chain] = this.#chains) {
       const current = chain.writer.cursor.position;
@@ -240,8 +263,6 @@ export class Archiver {
       if ((await this.#read(target)) === 0)
         await this.#wait(this.#possibleGapSince === null ? CATCH_UP_POLL_MS : POLL_MS);
     }
-    for (const { writer } of this.#chains) writer.addMark(manifest);
-    await this.#seal();
   }
 
   async #sealIfDue(): Promise<void> {

@@ -7,6 +7,8 @@ import type { ChainState, FlushPart, Point, SegmentItem, StoredMark } from './se
 interface ChainObserver {
   onPoint?(point: Point): void;
   onFlush?(part: FlushPart): void;
+  /** Called for each batch of a record, in order, with the last point before it. */
+  onBatch?(before: Point): void;
 }
 
 export class ChainCursor {
@@ -16,6 +18,7 @@ export class ChainCursor {
   #wallOffsetMs: number;
   #peakKeys: number;
   #clusterTime: number;
+  #hasWritesAfterPoint: boolean;
   readonly #observer: ChainObserver;
 
   constructor(state: ChainState, observer: ChainObserver = {}) {
@@ -25,11 +28,17 @@ export class ChainCursor {
     this.#wallOffsetMs = state.wallOffsetMs;
     this.#peakKeys = state.peakKeys;
     this.#clusterTime = state.clusterTime;
+    this.#hasWritesAfterPoint = state.index > state.lastPoint.index;
     this.#observer = observer;
   }
 
   get index(): number {
     return this.#index;
+  }
+
+  /** False if it is certain that only flushes have followed the last point. */
+  get hasWritesAfterPoint(): boolean {
+    return this.#hasWritesAfterPoint;
   }
 
   get state(): ChainState {
@@ -66,7 +75,9 @@ export class ChainCursor {
     const time = record.time + this.#wallOffsetMs;
     for (const { endsAtPoint, flushId: id, clears } of decodeSummaries(record)) {
       this.#index++;
-      if (id !== null) {
+      this.#observer.onBatch?.(this.#lastPoint);
+      if (id === null) this.#hasWritesAfterPoint = true;
+      else {
         const buckets = clears.map(({ first, last }) => ({ first, last }));
         const database = clears[0]?.database ?? null;
         this.#observer.onFlush?.({ id, time, database, buckets, before: this.#lastPoint });
@@ -78,6 +89,7 @@ export class ChainCursor {
   #addPoint(): void {
     const time = this.#clusterTime + this.#wallOffsetMs;
     this.#lastPoint = { chain: this.#lastPoint.chain, index: this.#index, time };
+    this.#hasWritesAfterPoint = false;
     this.#observer.onPoint?.(this.#lastPoint);
   }
 }

@@ -130,6 +130,7 @@ export function setup() {
   };
   const router = new ShardRouter({
     routing: deps,
+    flushMarks: { isNeeded: false, waitForMark: async () => false },
     scriptLog: () => undefined,
     pubsub: { publish: async () => 0, countReceivers: async () => [] },
     scheduler: new RequestScheduler(systemClock),

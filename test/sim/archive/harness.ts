@@ -157,14 +157,20 @@ export class ArchiveHarness {
     const last = await this.archiver.stop();
     expect(this.messages('gap')).toHaveLength(gaps);
     expect(await findPoint(archive, { kind: 'latest' })).toMatchObject(last!);
-    const models: ReplayModel[] = [];
-    for await (const files of archive.chains())
-      if (files.fullBytes !== null) models.push(await this.#replay(files, check));
+    const models = await this.replayAll(check);
     expect(models).toHaveLength(chains);
     const client = new ArchiveClient(scenario.cluster);
     const opened = await settle(scenario, client.archive.openBackup(OPTIONS.timeoutMs));
     const backup = await settle(scenario, ReplayModel.read(client, opened!));
     expect(models[0]!.differences(backup!)).toEqual([]);
+  }
+
+  /** Checks every point of every chain. Returns the last state of each, newest first. */
+  async replayAll(check: PointCheck): Promise<ReplayModel[]> {
+    const models: ReplayModel[] = [];
+    for await (const files of this.archive.chains())
+      if (files.fullBytes !== null) models.push(await this.#replay(files, check));
+    return models;
   }
 
   /** Waits for the last transfers, and for the temporary keys to be purged. */

@@ -263,7 +263,7 @@ const SAMPLES: {
   markArchive: [{ pauseMs: 250 }, { manifest, position }],
   readChanges: [
     { version: feedVersion, after: position, afterTime: 1, until: position, archived: position },
-    { records: bytes, gap: 'possible', usersVersion: 2 },
+    { records: bytes, gap: 'possible', usersVersion: 2, isFlushWaiting: true },
   ],
   readBackup: [{ id: 'b', node: 1, index: 2 }, { chunk: bytes }],
   recordBackup: [{}, undefined],
