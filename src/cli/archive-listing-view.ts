@@ -1,5 +1,6 @@
 /** The output of `rkv backup list`. */
 import type { Archive } from '../tools/archive/archive.js';
+import { findBurstStart } from '../tools/archive/flush-burst.js';
 import type { ChainSummary, Flush } from '../tools/archive/listing.js';
 import { formatPointId } from '../tools/archive/point-id.js';
 import type { Point } from '../tools/archive/segment.js';
@@ -17,6 +18,13 @@ function findGaps(chains: readonly ChainSummary[]) {
       ? { from: iso(last.time), to: iso(next.time) }
       : [];
   });
+}
+
+/** Null unless the last flush ends a burst that began at another point. */
+function pointBeforeLastBurst(flushes: readonly Flush[]) {
+  const last = flushes.at(-1);
+  const first = last && findBurstStart(flushes, last);
+  return first ? pointSummary(first.before) : null;
 }
 
 /** The machine-readable listing. */
@@ -43,11 +51,12 @@ export const listingSummary = (
     database,
     before: pointSummary(before),
   })),
+  beforeLastBurst: pointBeforeLastBurst(flushes),
 });
 
 /** @param now - Unix time in milliseconds. */
 export function listingText(
-  { archive, cluster, chains, gaps, flushes }: ReturnType<typeof listingSummary>,
+  { archive, cluster, chains, gaps, flushes, beforeLastBurst }: ReturnType<typeof listingSummary>,
   now: number,
 ): string {
   const last = chains.findLast((chain) => chain.last !== null)?.last;
@@ -77,6 +86,9 @@ export function listingText(
     'ITS TIME': ({ before }) => before.time,
   });
   const only = latest.database === null ? '' : ` --database ${latest.database}`;
-  const undo = `rkv backup restore ${archive} --at ${latest.before.id} --existing keep${only}`;
-  return [...lines, '', flushTable, '', `to undo the last flush: ${undo}`].join('\n');
+  const undo = (id: string) => `rkv backup restore ${archive} --at ${id} --existing keep${only}`;
+  lines.push('', flushTable, '', `to undo the last flush: ${undo(latest.before.id)}`);
+  if (beforeLastBurst !== null)
+    lines.push(`then, to undo the burst of flushes that it ends: ${undo(beforeLastBurst.id)}`);
+  return lines.join('\n');
 }

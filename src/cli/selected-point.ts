@@ -9,6 +9,7 @@ import {
   type PointTarget,
   withNearestPoint,
 } from '../tools/archive/find-point.js';
+import { findBurstStart } from '../tools/archive/flush-burst.js';
 import { type ChainSummary, type Flush, listArchive } from '../tools/archive/listing.js';
 import { describePoint, formatPointId } from '../tools/archive/point-id.js';
 import { backupIdOf } from '../tools/archive/replayer.js';
@@ -25,8 +26,12 @@ function warnOfFlush(flushes: readonly Flush[], latest: FoundPoint): string[] {
   const flush = flushes.findLast(({ time }) => time <= latest.time);
   if (flush === undefined) return [];
   const command = flush.database === null ? 'FLUSHALL' : `FLUSHDB of database ${flush.database}`;
+  const first = findBurstStart(flushes, flush);
+  const burst = first
+    ? `, or for those before the burst of flushes that it ends, --at ${formatPointId(first.before)}`
+    : '';
   return [
-    `the latest point follows a ${command} at ${new Date(flush.time).toISOString()}; for the keys before it, pass --at ${formatPointId(flush.before)}`,
+    `the latest point follows a ${command} at ${new Date(flush.time).toISOString()}; for the keys before it, pass --at ${formatPointId(flush.before)}${burst}`,
   ];
 }
 

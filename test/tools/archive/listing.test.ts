@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { listingSummary } from '../../../src/cli/archive-listing-view.js';
+import { listingSummary, listingText } from '../../../src/cli/archive-listing-view.js';
 import { listArchive } from '../../../src/tools/archive/listing.js';
 import { formatPointId } from '../../../src/tools/archive/point-id.js';
 import {
@@ -55,4 +55,11 @@ it('ends a chain at a missing segment, and shows the gap', async () => {
     gaps: [{ from: '1970-01-01T00:00:01.000Z', to: '1970-01-01T00:00:03.000Z' }],
     flushes: [],
   });
+});
+
+it('also names the point before a burst of flushes, if writes came between them', async () => {
+  const burst = [write(30), flush(31, 'b'), write(31), flush(32, 'c'), write(32), flush(33, 'd')];
+  const { archive } = await buildArchive([[0, [flush(1, 'a')], burst]]);
+  const text = listingText(listingSummary(archive, await listArchive(archive)), 0);
+  expect(text).toMatch(/undo the last flush: .* --at c1p6 .*\n.*undo the burst .* --at c1p2 /);
 });
