@@ -69,6 +69,21 @@ it('warns that the latest point follows a flush, and names one that has the keys
   expect(await client.count()).toBe(1 + 7);
 });
 
+it('lists the changes to a key, and advises a restore that brings it back', async () => {
+  const list = (words: string) => `backup list archive ${words}`.split(' ');
+  const key = 'logged:hash';
+  const { stdout } = await sandbox.rkv(list(`--key ${key} --database 0 --limit 1`));
+  const [, advice] = /: rkv backup restore (.*)/.exec(stdout)!;
+  await sandbox.json(restore(advice!));
+  expect(await client.call('HLEN', [key])).toBe(298);
+  const hex = Buffer.from('logged:part:0').toString('hex');
+  expect(await sandbox.json(list(`--prefix ${hex} --hex --database 0`))).toMatchObject({
+    changes: [{ change: 'flush' }, { change: 'delete' }, { change: 'write', key: 'logged:part:0' }],
+    stoppedBy: null,
+  });
+  expect(await sandbox.rkv(list('--limit 5'))).toMatchObject(failure(2, 'requires --key'));
+});
+
 it('cleans up after a signal, and resumes the same point', async () => {
   await client.call('FLUSHALL', []);
   const child = sandbox.start(restore(`archive --at ${id}`));
@@ -99,4 +114,9 @@ it('verifies an archive, and saves nothing from a damaged one', async () => {
   expect(await sandbox.rkv(['backup', 'verify', 'archive'])).toMatchObject(damaged);
   expect(await sandbox.rkv(restore('archive --to-file partial'))).toMatchObject(damaged);
   expect(readdirSync(sandbox.path()).filter((name) => name.startsWith('partial'))).toEqual([]);
+  truncateSync(sandbox.path('archive/chain-000001/0000000001.rkvs'), 10);
+  expect(await sandbox.rkv(['backup', 'list', 'archive', '--key', 'full:hash'])).toMatchObject({
+    code: 8,
+    stdout: expect.stringContaining('0000000001.rkvs is damaged'),
+  });
 });

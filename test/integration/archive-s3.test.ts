@@ -282,6 +282,9 @@ aws_secret_access_key = ${SECRET_KEY}`;
     const listing = await chart('restore.sh').catch((error: ExecaError) => error);
     expect(listing.exitCode).toBe(2);
     const id = /flush.*?(c\d+p\d+)/is.exec(String(listing.stdout))![1]!;
+    expect(await sandbox.json(['backup', 'list', archive, '--key', 'order:999'])).toMatchObject({
+      changes: [{ change: 'flush', before: { id } }, { change: 'write' }],
+    });
     await chart('restore.sh', archive, `--at=${id}`);
     expect([await redis.dbsize(), await redis.get('order:999')]).toEqual([1001, '999']);
   });

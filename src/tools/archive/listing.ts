@@ -19,18 +19,23 @@ export interface ChainSummary extends ChainFiles {
 /** One FLUSHDB or FLUSHALL. `before` is the last point before it began on any shard. */
 export type Flush = Pick<FlushPart, 'time' | 'database' | 'before'>;
 
-/** A cluster client sends a flush to each shard's leader in turn, as separate requests. */
+/** The parts of a flush from a Redis client have different request IDs, one for each shard. */
 const MAX_PART_DELAY_MS = 10_000;
+
+type PartScope = Pick<FlushPart, 'time' | 'database' | 'buckets'>;
+
+/** Whether two parts look like those of one flush, although their request IDs differ. */
+export const areSiblings = (a: PartScope, b: PartScope): boolean =>
+  a.database === b.database &&
+  Math.abs(a.time - b.time) <= MAX_PART_DELAY_MS &&
+  !a.buckets.some((range) => b.buckets.some((other) => overlaps(range, other)));
 
 /** Joins the parts of each flush. Chains that overlap have the same parts, which count once. */
 export function groupFlushes(parts: readonly FlushPart[]): Flush[] {
   const groups: [FlushPart, ...FlushPart[]][] = [];
   const byId = new Map<string, FlushPart[]>();
   for (const part of parts) {
-    const isSibling = ({ database, time, buckets }: FlushPart): boolean =>
-      database === part.database &&
-      Math.abs(time - part.time) <= MAX_PART_DELAY_MS &&
-      !buckets.some((range) => part.buckets.some((own) => overlaps(range, own)));
+    const isSibling = (other: FlushPart): boolean => areSiblings(part, other);
     const latest = groups.at(-1);
     const group = byId.get(part.id) ?? (latest?.every(isSibling) ? latest : undefined);
     if (group === undefined) groups.push([part]);
