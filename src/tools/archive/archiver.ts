@@ -157,7 +157,7 @@ export class Archiver {
     }
     const bytes = await this.#read(null);
     if (this.#marks.isDueForFlush) await this.#markBeforeFlush();
-    else if (bytes < FULL_REPLY_BYTES / 2)
+    if (bytes < FULL_REPLY_BYTES / 2)
       await this.#wait(this.#marks.expectsFlush ? CATCH_UP_POLL_MS : POLL_MS);
   }
 
