@@ -55,7 +55,7 @@ function describeExtent({ changes, searched, stoppedBy }: KeyHistory, query: His
   const range = `from ${iso(searched.from)} to ${iso(searched.to)}`;
   switch (stoppedBy) {
     case 'limit':
-      return `the last ${count} up to ${iso(searched.to)}; earlier ones are not shown, so raise --limit if the mistake may have begun before these`;
+      return `the last ${count} up to ${iso(searched.to)}; there may be earlier ones, so raise --limit if the mistake may have begun before these`;
     case 'max-segments':
       return `${count} ${range}; to search further back than ${query.maxSegments} segments, raise --max-segments`;
     case null:
@@ -70,14 +70,25 @@ function describeGap({ from, to, isNewFeed }: Gap): string {
     : unknown;
 }
 
+/** Skips the later flushes of a series, since the key was already gone before them. */
+function lastEffectiveChange(changes: readonly KeyChange[]): KeyChange | undefined {
+  return changes.find(({ kind, database }, i) => {
+    const earlier = changes[i + 1];
+    if (kind !== 'flush' || earlier?.kind !== 'flush') return true;
+    return earlier.database !== null && earlier.database !== database;
+  });
+}
+
 /** A restore cannot select a binary key, and the changes under a prefix have no single answer. */
-function describeUndo(archive: string, [latest]: readonly KeyChange[], query: HistoryQuery) {
+function describeUndo(archive: string, changes: readonly KeyChange[], query: HistoryQuery) {
   const key = toText(query.name);
-  if (query.isPrefix || key === null || !latest?.before) return [];
-  const database = latest.database ?? query.database;
-  const flags = `--at ${formatPointId(latest.before)} --existing replace${database === null ? '' : ` --database ${database}`}`;
-  const command = `rkv backup restore ${shellWord(archive)} ${flags} --key=${shellWord(key)}`;
-  return ['', `to bring back the key as it was at the newest of these points: ${command}`];
+  const change = lastEffectiveChange(changes);
+  if (query.isPrefix || key === null || !change?.before) return [];
+  const database = change.database ?? query.database;
+  const only = database === null ? '' : ` --database ${database}`;
+  const flags = `--at ${formatPointId(change.before)} --existing replace${only} --key=${shellWord(key)}`;
+  const command = `rkv backup restore ${shellWord(archive)} ${flags}`;
+  return ['', `to bring back the key from before ${iso(change.time)}, if it existed: ${command}`];
 }
 
 /** @param hex - Prints all keys in hexadecimal, and not only the binary ones. */
