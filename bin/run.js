@@ -13,7 +13,17 @@ import { createRequire } from 'node:module';
 
 // Importing a built-in module would evaluate all of its lazy exports.
 const require = createRequire(import.meta.url);
-const { homedir, userInfo } = require('node:os');
+const { constants, homedir, userInfo } = require('node:os');
+
+// Linux drops a signal that PID 1, as in a container, has no handler for. So imitate the default
+// action whenever the command has no handler of its own, such as while its modules are loading.
+if (process.pid === 1) {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);
+    });
+  }
+}
 
 process.env.GRPC_VERBOSITY ??= 'NONE';
 
