@@ -5,6 +5,7 @@ import type { Options } from '../config/options.js';
 import type { MemoryBudget } from '../memory/budget.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import type { NodeId } from '../shard/ids.js';
+import type { ErrorReporter } from './error-reporter.js';
 import type { MetaClient } from './metadata/meta-client.js';
 import type { MetadataState } from './metadata/metadata-state.js';
 import type { PeerClient } from './peers/peer-rpc.js';
@@ -18,6 +19,7 @@ export interface ClusterContext {
   readonly options: Options;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly errors: ErrorReporter;
   readonly memory: MemoryBudget;
   readonly raftStore: RaftStore;
   /** The local copy of the cluster metadata, which may lag. */

@@ -67,7 +67,7 @@ export function startAccessControl(
       else await auth.users.bootstrapAdmin(adminPassword, resetAdminPassword);
       return null;
     } catch (error) {
-      logger.debug({ error: String(error) }, 'cannot load the users yet');
+      cluster.errors.tolerate('cannot load the users yet', error);
       return RETRY_MS;
     }
   }

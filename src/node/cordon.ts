@@ -38,7 +38,9 @@ export async function cordonNode(
   let blocker: Blocker = { reason: 'the metadata group has no leader', hint: 'rkv status' };
   do {
     // The metadata group changes its leader too, so a failed read is repeated.
-    const observed = await observe(cluster, node, deadline).catch(() => null);
+    const observed = await observe(cluster, node, deadline).catch((error) =>
+      cluster.errors.tolerate('cannot check the progress of a cordon', error),
+    );
     if (observed !== null) {
       if (!isCordoned(observed.metadata, node))
         throw new RkvError('CONFLICT', `another request has uncordoned node ${node}`);

@@ -119,6 +119,7 @@ export class DamageMonitor {
       } catch (error) {
         // Other errors say nothing about the data, and the next check tries again.
         if (isStoreCorruption(error)) this.#isIntact.set(key, false);
+        else this.#cluster.errors.tolerate('cannot verify a replica', error);
       }
     }
     this.#isVerifying = false;

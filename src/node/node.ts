@@ -13,6 +13,7 @@ import { RestoreService } from '../cluster/backup/restore-service.js';
 import { Balancer } from '../cluster/balancer/balancer.js';
 import { BlockingService } from '../cluster/blocking/blocking-service.js';
 import type { ClusterContext } from '../cluster/context.js';
+import { ErrorReporter } from '../cluster/error-reporter.js';
 import { formerReplicasByGroup } from '../cluster/membership/identity-file.js';
 import { bootstrapClusterId } from '../cluster/membership/initial-groups.js';
 import { handleJoinRequest } from '../cluster/membership/join-handler.js';
@@ -197,7 +198,9 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { transport } = link;
   closers.push(() => transport.close());
   if (isBootstrapping) await bootstrapCluster(context, local, link);
-  const messenger = new Messenger(self, transport);
+  const errors = new ErrorReporter(clock, logger, failure.report);
+  closers.push(async () => errors.close());
+  const messenger = new Messenger(self, transport, errors);
   const peers = definePeerMethods(messenger, transport, () => cluster);
   const raftStore = createRaftStore(context, local, link, peers);
   context.raftStore = raftStore;
@@ -216,6 +219,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     options,
     clock,
     logger,
+    errors,
     memory,
     raftStore,
     meta,
@@ -399,6 +403,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       await Promise.all(services.map((service) => service.close()));
       announcer.stop();
       raftStore.stop();
+      errors.close();
       await transport.close();
       await storage.close();
       await saveChanges(context, local, changeBuffer);

@@ -54,11 +54,15 @@ export class Readiness {
   }
 
   async #poll(previous: ClusterStatus | null): Promise<void> {
-    const { node, clock, meta } = this.#cluster;
+    const { node, clock, meta, errors } = this.#cluster;
     // A replaced node does not lag, but its shards lack a voter until the job has finished.
     const current =
       this.#canServe && !isBeingReplaced(meta.metadata, node)
-        ? await this.#admin.status(STATUS_TIMEOUT_MS).catch(() => null)
+        ? await this.#admin
+            .status(STATUS_TIMEOUT_MS)
+            .catch((error) =>
+              errors.tolerate('cannot check whether this node has caught up', error),
+            )
         : null;
     if (this.#state === 'stopping') return;
     if (current !== null && !laggingNodes(current, previous).has(node)) this.#state = 'caught-up';

@@ -208,6 +208,9 @@ export class Registration {
 
   /** Resolves with null on timeout. A command that is still needed is proposed again later. */
   #propose(command: MetaCommand, timeoutMs = PROPOSE_TIMEOUT_MS): Promise<MetaReply | null> {
-    return this.#cluster.metaClient.propose(command, timeoutMs).catch(() => null);
+    const { metaClient, errors } = this.#cluster;
+    return metaClient
+      .propose(command, timeoutMs)
+      .catch((error) => errors.tolerate('cannot update the metadata', error));
   }
 }

@@ -85,10 +85,10 @@ export class Sentinel {
     const { clock, meta, options } = this.#cluster;
     const deadline = clock.monotonic() + options.electionMs;
     while (this.#hasQuorum && clock.monotonic() < deadline) {
-      const { sentinelMaster } = await readLatestMetadata(this.#cluster, READ_TIMEOUT_MS).catch(
-        () => meta.metadata,
+      const latest = await readLatestMetadata(this.#cluster, READ_TIMEOUT_MS).catch((error) =>
+        this.#cluster.errors.tolerate('cannot read the metadata', error),
       );
-      const view = this.#view(sentinelMaster);
+      const view = this.#view((latest ?? meta.metadata).sentinelMaster);
       if (view?.isAvailable) return view;
       if (view === null && !this.#isProposing) void this.#replace(undefined, HEALTH.draining);
       await sleep(clock, POLL_MS);
@@ -164,7 +164,8 @@ export class Sentinel {
       const latest = await readLatestMetadata(this.#cluster, this.#cluster.options.electionMs);
       this.#failedProbes = 0;
       this.#lastView ??= this.#view(latest.sentinelMaster);
-    } catch {
+    } catch (error) {
+      this.#cluster.errors.tolerate('cannot read the metadata', error);
       this.#failedProbes++;
     }
   }
@@ -193,7 +194,7 @@ export class Sentinel {
     this.#isProposing = true;
     const reply = await metaClient
       .propose({ op: 'set-sentinel-master', master: next }, options.electionMs)
-      .catch(() => null);
+      .catch((error) => this.#cluster.errors.tolerate('cannot change the Sentinel master', error));
     this.#isProposing = false;
     if (reply?.ok && reply.changed) logger.info({ master: next.node }, 'new Sentinel master');
     return reply?.ok === true;

@@ -9,6 +9,7 @@ import { defaultOptions } from '../../src/config/options.js';
 import { Sentinel, type SentinelView } from '../../src/redis/sentinel.js';
 import { META_GROUP } from '../../src/shard/ids.js';
 import { newMetadata } from '../cluster/metadata/support.js';
+import { silentErrors } from '../support/error-reporter.js';
 import { manualClock } from '../support/manual-clock.js';
 
 function setup(initial = newMetadata()) {
@@ -41,7 +42,7 @@ function setup(initial = newMetadata()) {
   };
   const sentinel = new Sentinel({
     ...{ clock, meta, raftStore, metaClient: { propose } },
-    ...{ options: defaultOptions(), logger: silentLogger },
+    ...{ options: defaultOptions(), logger: silentLogger, errors: silentErrors() },
   } as unknown as ClusterContext);
   const views: SentinelView[] = [];
   sentinel.onChange((_, after) => views.push(after));

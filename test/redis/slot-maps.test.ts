@@ -1,8 +1,10 @@
 /** Three nodes and two shards, with a clock and views that the test controls. */
+
 import { expect, it } from 'vitest';
 import { Messenger } from '../../src/cluster/peers/messenger.js';
 import { ALL_BUCKETS, MAP_RETENTION_MS, SlotMaps } from '../../src/redis/slot-maps.js';
 import { nodeId } from '../../src/shard/ids.js';
+import { silentErrors } from '../support/error-reporter.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const LOW = [{ first: 0, last: 127 }];
@@ -24,12 +26,16 @@ function open(...initial: number[]) {
   /** One entry per call to a peer. */
   const timeouts: number[] = [];
   const start = (id: number, isRestart = false) => {
-    messengers[id] = new Messenger(nodeId(id), {
-      call: (to, method, body, timeoutMs) => {
-        timeouts.push(timeoutMs);
-        return new Promise((respond) => messengers[to]!.serve(method, body, respond));
+    messengers[id] = new Messenger(
+      nodeId(id),
+      {
+        call: (to, method, body, timeoutMs) => {
+          timeouts.push(timeoutMs);
+          return new Promise((respond) => messengers[to]!.serve(method, body, respond));
+        },
       },
-    });
+      silentErrors(),
+    );
     const topology = {
       nodeId: id,
       clusterId: '0',

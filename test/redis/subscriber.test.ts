@@ -9,6 +9,7 @@ import { runToEnd, type StepRunner } from '../../src/common/steps.js';
 import { MemoryBudget } from '../../src/memory/budget.js';
 import { ClientSubscriber } from '../../src/redis/subscriber.js';
 import { nodeId } from '../../src/shard/ids.js';
+import { silentErrors } from '../support/error-reporter.js';
 import { isolatedPubSub } from './support/isolated-pubsub.js';
 import { RespClient } from './support/resp-client.js';
 import { type SlowServer, startSlowServer } from './support/slow-server.js';
@@ -107,7 +108,10 @@ describe('subscription memory', () => {
 });
 
 it('refuses to list too many channels, but lists those that match a pattern', async () => {
-  const pubsub = isolatedPubSub(new Messenger(nodeId(1), { call: vi.fn() }), scheduler);
+  const pubsub = isolatedPubSub(
+    new Messenger(nodeId(1), { call: vi.fn() }, silentErrors()),
+    scheduler,
+  );
   const { subscriber } = connect(pubsub.subscriptions);
   for (const name of numbered(MAX_REPLY_ELEMENTS + 1))
     pubsub.subscriptions.add('channel', name, subscriber);

@@ -47,6 +47,7 @@ export class BackupService {
     this.#deps = deps;
     this.#remoteCall = deps.messenger.define('backup', (json: Uint8Array) =>
       this.#serve(JSON.parse(asBuffer(json).toString())).catch((thrown: unknown) => {
+        deps.errors.tolerate('peer method backup failed', thrown);
         const { code, message } = toRkvError(thrown);
         return errorReply(code, message);
       }),

@@ -78,7 +78,7 @@ export class Balancer {
   }
 
   async #round(): Promise<number> {
-    const { raftStore, meta, node, logger, clock, options } = this.#cluster;
+    const { raftStore, meta, node, errors, clock, options } = this.#cluster;
     let busy = false;
     const isLeader = raftStore.leaders.get(META_GROUP) === node;
     if (!isLeader || !meta.metadata.balancing) {
@@ -87,7 +87,10 @@ export class Balancer {
       this.#splitForecast = null;
       this.#settledAt = clock.monotonic();
       // Rates cover the time since the previous report, and `rkv status` needs recent ones.
-      if (isLeader) await collectReports(this.#cluster, TIMEOUT_MS).catch(() => undefined);
+      if (isLeader)
+        await collectReports(this.#cluster, TIMEOUT_MS).catch((error) =>
+          errors.tolerate('cannot collect the reports of the nodes', error),
+        );
     } else {
       try {
         this.#warnOfUnknownZone();
@@ -103,7 +106,7 @@ export class Balancer {
         busy = started.length > 0 || this.#activeJobs().length > 0;
       } catch (error) {
         // For example, the metadata group lost its leader. The next round retries.
-        logger.debug({ error: String(error) }, 'balancer round failed');
+        errors.tolerate('balancer round failed', error);
       }
     }
     return busy ? options.balanceMs / BUSY_SPEEDUP : options.balanceMs;

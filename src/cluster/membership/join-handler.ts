@@ -40,10 +40,14 @@ const LOCAL_APPLY_TIMEOUT_MS = 1_000;
 const POLL_MS = 10;
 
 /** Handles a pre-join RPC from a node that is not a peer yet. */
-export async function handleJoinRequest(
-  cluster: MemberContext,
-  body: unknown,
-): Promise<JoinResponse> {
+export function handleJoinRequest(cluster: MemberContext, body: unknown): Promise<JoinResponse> {
+  return answer(cluster, body).catch((thrown: unknown) => {
+    cluster.errors.tolerate('a join request failed', thrown);
+    return toRefusal(thrown);
+  });
+}
+
+async function answer(cluster: MemberContext, body: unknown): Promise<JoinResponse> {
   const request = parseJoinRequest(body);
   if (request === null)
     return refuse(
@@ -56,7 +60,7 @@ export async function handleJoinRequest(
   if (request.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
   if ((request.clusterName ?? clusterName) !== clusterName)
     return notReady(`this is cluster '${clusterName}', not '${request.clusterName}'`);
-  if (request.kind === 'disk') return checkDisk(cluster, request).catch(toRefusal);
+  if (request.kind === 'disk') return checkDisk(cluster, request);
   if (request.clusterId !== null && request.clusterId !== clusterId) {
     const message = `this is cluster ${clusterId} ('${clusterName}'), not ${request.clusterId}`;
     return refuse('WRONG_IDENTITY', message);
@@ -68,10 +72,8 @@ export async function handleJoinRequest(
     const message = `the cluster was created with ${mismatch} ${immutableOptions[mismatch]}, not ${request.immutableOptions[mismatch]}`;
     return refuse('WRONG_IDENTITY', message);
   }
-  if (request.rebuild === undefined) return propose(cluster, request).catch(toRefusal);
-  return approveRebuild(cluster, request.node.diskId, request.rebuild, request.hardStates).catch(
-    toRefusal,
-  );
+  if (request.rebuild === undefined) return propose(cluster, request);
+  return approveRebuild(cluster, request.node.diskId, request.rebuild, request.hardStates);
 }
 
 const refuse = (code: ErrorCode, message: string) => ({ kind: 'refused', code, message }) as const;

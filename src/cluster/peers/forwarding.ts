@@ -55,7 +55,7 @@ const OUTCOME_UNKNOWN: RouteResult = { kind: 'outcome-unknown' };
 const lostResponse = ({ kind }: ForwardRequest): RouteResult =>
   kind === 'read' ? UNREACHABLE : OUTCOME_UNKNOWN;
 
-/** Returns null if the response is undecodable, which leaves the request's outcome unknown. */
+/** Returns null for an error response or an undecodable one. Both leave the outcome unknown. */
 function tryDecodeResponse(body: Uint8Array): ForwardResponse | null {
   try {
     return decodeForwardResponse(body);
@@ -161,15 +161,8 @@ const MAX_UNSLICED_FORWARD_BYTES = 32 * 1024;
 
 const NOT_LEADER = encodeForwardResponse({ kind: 'not-leader' });
 
-/** During an upgrade, the next leader may know a command that this node does not. */
-function onUndecodable(error: unknown, respond: Respond): void {
-  if (error instanceof RkvError && error.code === 'UNKNOWN_COMMAND') respond(NOT_LEADER);
-  else if (error === UNKNOWN_SOURCE) respond(encodeForwardResponse(UNREACHABLE));
-}
-
 /**
- * Runs forwarded requests on this node's replicas. Like any malformed call, one that fails to decode
- * gets no response.
+ * Runs forwarded requests on this node's replicas.
  *
  * @param relay - Passes on a write whose sender cannot reach the leader.
  */
@@ -182,6 +175,13 @@ export function serveForwards(
   memory: MemoryBudget,
 ): void {
   const sources = newSourceCache(memory);
+
+  function onUndecodable(error: unknown, respond: Respond): void {
+    // During an upgrade, the next leader may know a command that this node does not.
+    if (error instanceof RkvError && error.code === 'UNKNOWN_COMMAND') respond(NOT_LEADER);
+    else if (error === UNKNOWN_SOURCE) respond(encodeForwardResponse(UNREACHABLE));
+    else messenger.rejectMalformed(FORWARD, error, respond);
+  }
 
   function execute(
     { forward, timeoutMs }: DecodedForward,

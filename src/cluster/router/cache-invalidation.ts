@@ -49,7 +49,9 @@ export const clusterInvalidation =
       const leasesEndAt = clock.monotonic() + CACHE_LEASE_WAIT_MS;
       invalidate(cache);
       // This node may not have heard of a peer that has just joined.
-      const latest = await readLatestMetadata(cluster, CACHE_LEASE_MS / 2).catch(() => null);
+      const latest = await readLatestMetadata(cluster, CACHE_LEASE_MS / 2).catch((error) =>
+        cluster.errors.tolerate('cannot read the metadata', error),
+      );
       const peers = (latest ?? meta.metadata).nodes.filter(({ id }) => id !== node);
       const confirmed = await Promise.all(
         peers.map(({ id }) => call(nodeId(id), cache, CACHE_LEASE_MS / 2)),

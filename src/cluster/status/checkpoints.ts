@@ -2,6 +2,7 @@
 
 import { RESTORE_PROGRESS_KEY } from '../../api/backup.js';
 import { USER_DATABASES } from '../../api/limits.js';
+import { AssertionError } from '../../common/assert.js';
 import { fromByteKey, toByteKey } from '../../common/bytes.js';
 import { CHECKPOINT_KEY } from '../../kv/commands/import.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
@@ -21,7 +22,8 @@ function localValue(
   if (!contains(state.descriptor.range, bucket)) return null;
   try {
     return state.keyRecord({ bucket, database, key })?.value ?? null;
-  } catch {
+  } catch (error) {
+    if (error instanceof AssertionError) throw error;
     // A damaged store must not fail the status or the scrape that reports it.
     return null;
   }

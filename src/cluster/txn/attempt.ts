@@ -20,6 +20,7 @@
  */
 
 import { toRkvError } from '../../api/errors.js';
+import { AssertionError } from '../../common/assert.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
 import { OVER_BUDGET } from '../../kv/handler/budget.js';
@@ -130,7 +131,8 @@ export abstract class Attempt {
     if (raftGroup === undefined || !routing.isReadable(raftGroup)) return null;
     try {
       return routing.local(raftGroup)?.findPage(tree, ref, token) ?? null;
-    } catch {
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
       // The failed read has quarantined the replica, and the shard's leader still has the page.
       return null;
     }

@@ -37,7 +37,8 @@ interface Reading extends RequestTotals {
 type Interval = readonly [before: Reading, after: Reading];
 type Values = Omit<HistoryPoint, 'ageMs'>;
 
-interface Sources extends Pick<ClusterContext, 'node' | 'clock' | 'meta' | 'raftStore' | 'memory'> {
+interface Sources
+  extends Pick<ClusterContext, 'node' | 'clock' | 'errors' | 'meta' | 'raftStore' | 'memory'> {
   readonly metrics: NodeMetrics;
   readonly availableBytes: () => number | null;
 }
@@ -74,7 +75,9 @@ export class MetricsHistory {
   start(): PeriodicTask {
     const round = async () => {
       // Reading the resident size fails while the process is out of file descriptors.
-      await this.#sample().catch(() => undefined);
+      await this.#sample().catch((error) =>
+        this.#sources.errors.tolerate('cannot sample the metrics', error),
+      );
       return INTERVAL_MS;
     };
     return repeat(this.#sources.clock, round, FIRST_DELAY_MS);

@@ -20,6 +20,7 @@ import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { epoch, nodeId, shardId } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { command, MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
+import { silentErrors } from '../../support/error-reporter.js';
 
 class Cluster {
   readonly keyspace = new MemoryKeyspace();
@@ -75,15 +76,19 @@ class Cluster {
 
   readonly #messengers: Messenger[] = [1, 2, 3].map(
     (from) =>
-      new Messenger(nodeId(from), {
-        call: (to, method, body) =>
-          new Promise((resolve, reject) => {
-            this.callCount++;
-            this.#busyMs += this.callCostMs;
-            if ([from, to].includes(this.isolatedNode)) reject(new Error('unreachable'));
-            else this.#messengers[to - 1]!.serve(method, body, resolve);
-          }),
-      }),
+      new Messenger(
+        nodeId(from),
+        {
+          call: (to, method, body) =>
+            new Promise((resolve, reject) => {
+              this.callCount++;
+              this.#busyMs += this.callCostMs;
+              if ([from, to].includes(this.isolatedNode)) reject(new Error('unreachable'));
+              else this.#messengers[to - 1]!.serve(method, body, resolve);
+            }),
+        },
+        silentErrors(),
+      ),
   );
 
   readonly #services = this.#messengers.map(

@@ -1,11 +1,13 @@
 import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { handleJoinRequest } from '../../../src/cluster/membership/join-handler.js';
+import { silentErrors } from '../../support/error-reporter.js';
 import { newMetadata } from '../metadata/support.js';
 
 it('lets a node repeat a join whose proposal has an unknown outcome', async () => {
   const cluster = {
     dataDir: { identity: { immutableOptions: {} } },
+    errors: silentErrors(),
     raftStore: { node: 1 },
     meta: { clusterVersion: 1, metadata: newMetadata() },
     metaClient: { propose: () => Promise.reject(new RkvError('OUTCOME_UNKNOWN', 'no reply')) },

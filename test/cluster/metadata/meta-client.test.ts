@@ -4,6 +4,7 @@ import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { sleep } from '../../../src/common/clock.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { META_GROUP, nodeId } from '../../../src/shard/ids.js';
+import { silentErrors } from '../../support/error-reporter.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 /** A node whose connection breaks during a call. */
@@ -24,10 +25,14 @@ async function failedProposal(leaderAt: (nowMs: number) => number | null): Promi
     replicas: new Map([[META_GROUP, replica]]),
     leaders: { get: () => leaderAt(clock.monotonic()) },
   } as unknown as RaftStore;
-  const messenger = new Messenger(nodeId(1), {
-    call: (to, _method, _body, timeoutMs) =>
-      sleep(clock, to === DISCONNECTING ? 50 : timeoutMs).then(() => Promise.reject(new Error())),
-  });
+  const messenger = new Messenger(
+    nodeId(1),
+    {
+      call: (to, _method, _body, timeoutMs) =>
+        sleep(clock, to === DISCONNECTING ? 50 : timeoutMs).then(() => Promise.reject(new Error())),
+    },
+    silentErrors(),
+  );
   let error: unknown;
   new MetaClient(clock, raftStore, messenger)
     .propose({ op: 'set-balancing', on: true }, 1000)

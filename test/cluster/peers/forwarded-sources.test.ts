@@ -16,6 +16,7 @@ import { MemoryBudget } from '../../../src/memory/budget.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { CallError, type Transport } from '../../../src/rpc/transport/transport.js';
 import { groupId, nodeId } from '../../../src/shard/ids.js';
+import { silentErrors } from '../../support/error-reporter.js';
 
 const MIB = 1024 * 1024;
 const SOURCE = 'return 1'.padEnd(1000);
@@ -40,7 +41,7 @@ function startReceiver() {
   const scheduler = {
     runSteps: async (steps: Steps<unknown>) => runToEnd(steps),
   } as unknown as StepRunner;
-  const messenger = new Messenger(nodeId(1), { call: vi.fn() });
+  const messenger = new Messenger(nodeId(1), { call: vi.fn() }, silentErrors());
   const memory = new MemoryBudget(64 * MIB);
   serveForwards(messenger, raftStore, systemClock, scheduler, vi.fn(), memory);
   return { messenger, memory, executed };

@@ -18,6 +18,7 @@ import { MemoryBudget } from '../../../src/memory/budget.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { CallError, type Transport } from '../../../src/rpc/transport/transport.js';
 import { groupId, nodeId } from '../../../src/shard/ids.js';
+import { silentErrors } from '../../support/error-reporter.js';
 
 const work = commandRequest({ name: 'get', database: 0, args: [Buffer.from('k')] });
 const requestId = {
@@ -88,7 +89,7 @@ function serve(body: Uint8Array, reply: Reply, elapsedMs = 0) {
     replicas: new Map([[group, { read: run, write: run }]]),
     leaders: new Map(),
   } as unknown as RaftStore;
-  const messenger = new Messenger(nodeId(1), { call: vi.fn() });
+  const messenger = new Messenger(nodeId(1), { call: vi.fn() }, silentErrors());
   serveForwards(messenger, raftStore, clock, {} as StepRunner, vi.fn(), new MemoryBudget());
   const results: (Uint8Array | undefined)[] = [];
   messenger.serve(methodId('forward'), body, (...bodies) => void results.push(...bodies));
@@ -132,7 +133,8 @@ describe('the response to a forwarded request', () => {
     for (const forward of [READ, WRITE]) expect(serveForward(forward, reply)).toEqual([full, full]);
   });
 
-  it('is not sent if the request is undecodable', () => {
-    for (const bytes of [[], [123, 99, 200]]) expect(serve(Buffer.from(bytes), 7)).toEqual([]);
+  it('is the empty error response if the request is undecodable', () => {
+    for (const bytes of [[], [123, 99, 200]])
+      expect(serve(Buffer.from(bytes), 7)).toMatchObject([{ length: 0 }]);
   });
 });

@@ -30,6 +30,7 @@ import { WriteFence } from '../../../src/server/write-fence.js';
 import type { NodeId } from '../../../src/shard/ids.js';
 import { longBudget, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { memoryAccessControl } from '../../server/auth/support.js';
+import { silentErrors } from '../../support/error-reporter.js';
 import { isolatedPubSub } from './isolated-pubsub.js';
 
 const MAX_PREFIX_BYTES = 1024 * 1024;
@@ -180,9 +181,13 @@ const quiet = { info: () => undefined, warn: () => undefined, error: () => undef
 
 /** Pub/sub and blocking commands for a node without peers or shard leaders. */
 function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 'pubsub'> {
-  const messenger = new Messenger(1 as NodeId, {
-    call: () => Promise.reject(new Error('no peers')),
-  });
+  const messenger = new Messenger(
+    1 as NodeId,
+    {
+      call: () => Promise.reject(new Error('no peers')),
+    },
+    silentErrors(),
+  );
   const routing = {
     route: () => null,
     leader: () => null,
@@ -211,9 +216,13 @@ function fencedServices(inner: Router) {
 
 /** Slot maps of a node whose peers are all reachable, and have advertised the same maps. */
 export function slotMapsOf(node: RespNodeView): SlotMaps {
-  const messenger: Messenger = new Messenger(node.nodeId as NodeId, {
-    call: (_, method, body) => new Promise((respond) => messenger.serve(method, body, respond)),
-  });
+  const messenger: Messenger = new Messenger(
+    node.nodeId as NodeId,
+    {
+      call: (_, method, body) => new Promise((respond) => messenger.serve(method, body, respond)),
+    },
+    silentErrors(),
+  );
   const nodes = () => node.nodes().map((peer) => ({ ...peer, alive: true }));
   return new SlotMaps({ ...node, nodes }, messenger, systemClock, false);
 }

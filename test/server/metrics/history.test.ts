@@ -4,6 +4,7 @@ import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { NodeMetrics } from '../../../src/common/metrics.js';
 import { MetricsHistory } from '../../../src/server/metrics/history.js';
 import { nodeId } from '../../../src/shard/ids.js';
+import { silentErrors } from '../../support/error-reporter.js';
 import { type ManualClock, manualClock } from '../../support/manual-clock.js';
 
 interface TestNode {
@@ -22,18 +23,23 @@ async function startNodes(count: number) {
   function boot(id: number): void {
     const clock = manualClock();
     clock.advance(++boots * 3_600_000);
-    const messenger = new Messenger(nodeId(id), {
-      call: (to, method, body) =>
-        new Promise((resolve, reject) => {
-          const peer = nodes.get(to);
-          if (peer === undefined) reject(new Error('timed out'));
-          else peer.messenger.serve(method, body, resolve);
-        }),
-    });
+    const messenger = new Messenger(
+      nodeId(id),
+      {
+        call: (to, method, body) =>
+          new Promise((resolve, reject) => {
+            const peer = nodes.get(to);
+            if (peer === undefined) reject(new Error('timed out'));
+            else peer.messenger.serve(method, body, resolve);
+          }),
+      },
+      silentErrors(),
+    );
     const metrics = new NodeMetrics();
     const sources = {
       node: nodeId(id),
       clock,
+      errors: silentErrors(),
       metrics,
       meta: { metadata: { nodes: members } } as never,
       raftStore: { heartbeats: { isAlive: () => true } } as never,

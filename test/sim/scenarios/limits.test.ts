@@ -35,6 +35,7 @@ import { ChunkReader, ChunkWriter } from '../../../src/storage/store/snapshot/ch
 import { MAX_INLINE_NAME_BYTES } from '../../../src/storage/tree/cells.js';
 import { type Argument, encodeCommand } from '../../redis/support/encode-command.js';
 import { type PlainValue, RespError, toPlain } from '../../redis/support/resp-value.js';
+import { silentErrors } from '../../support/error-reporter.js';
 import type { Watcher } from '../node/observer.js';
 import { openRedisPort } from '../node/redis-port.js';
 import { Rng } from '../world/rng.js';
@@ -400,7 +401,11 @@ it.for([MAX_STEPS, 1])(
 it('bounds the entries of the metadata group', async () => {
   const scenario = await open();
   const { process, raftStore, transport } = scenario.node(1).running!;
-  const client = new MetaClient(process, raftStore!, new Messenger(raftStore!.node, transport!));
+  const client = new MetaClient(
+    process,
+    raftStore!,
+    new Messenger(raftStore!.node, transport!, silentErrors()),
+  );
   const lengths = [MAX_META_ENTRY_BYTES, ...Array(18).fill(MAX_META_ENTRY_BYTES - 100)];
   const replies: MetaReply[] = [];
   process.receive('request', () => {

@@ -9,6 +9,7 @@ import { commandRequest, type Request } from '../../../../src/kv/request.js';
 import { MemoryBudget } from '../../../../src/memory/budget.js';
 import { nodeId } from '../../../../src/shard/ids.js';
 import { command } from '../../../kv/support/memory-keyspace.js';
+import { silentErrors } from '../../../support/error-reporter.js';
 import { manualClock } from '../../../support/manual-clock.js';
 
 export const request = (...tokens: Parameters<typeof command>) =>
@@ -39,13 +40,17 @@ export function fakeLongCommands(options: Partial<Options> = {}, sharedBytes?: n
   const ids = [1, 2, 3];
   const messengers = ids.map(
     (id): Messenger =>
-      new Messenger(nodeId(id), {
-        call: (to, method, body) =>
-          new Promise((resolve, reject) => {
-            if (silent.has(to)) reject(new Error('timed out'));
-            else messengers[to - 1]!.serve(method, body, resolve);
-          }),
-      }),
+      new Messenger(
+        nodeId(id),
+        {
+          call: (to, method, body) =>
+            new Promise((resolve, reject) => {
+              if (silent.has(to)) reject(new Error('timed out'));
+              else messengers[to - 1]!.serve(method, body, resolve);
+            }),
+        },
+        silentErrors(),
+      ),
   );
   const nodes = messengers.map((messenger) => {
     const queue = new LongCommands(
