@@ -95,6 +95,12 @@ async function redlock() {
   await lock.extend(60_000);
   await lock.unlock();
   await (await second.lock(resources, 60_000)).unlock();
+  // The guide warns of this: all nodes have the same keys, so only one client's attempt succeeds.
+  const onAllNodes = new Redlock(
+    nodes.map((node) => new Redis(node)),
+    { retryCount: 0 },
+  );
+  await assert.rejects(onAllNodes.lock('another', 60_000), { name: 'LockError' });
 }
 
 async function keyv() {

@@ -6,17 +6,31 @@
 import faulthandler
 import gc
 import itertools
+import os
 import sys
 import time
+
+import redis.retry
 
 client, *ports = sys.argv[1:]
 NAME = "mymaster"
 TIMEOUTS = {"socket_timeout": 2, "socket_connect_timeout": 2}
+SENTINEL_KWARGS = {**TIMEOUTS, "retry": None}
+
+
+def fail_on_backoff(_seconds):
+    print("redis-py is retrying a dead node instead of asking the next sentinel", file=sys.stderr)
+    os._exit(1)
+
+
+# A client that backs off does recover in the end, so the test would not notice it otherwise.
+redis.retry.sleep = fail_on_backoff
 
 if client == "redis-py":
     from redis.sentinel import Sentinel
 
-    master = Sentinel([("127.0.0.1", int(port)) for port in ports], **TIMEOUTS).master_for(NAME)
+    sentinels = [("127.0.0.1", int(port)) for port in ports]
+    master = Sentinel(sentinels, sentinel_kwargs=SENTINEL_KWARGS, **TIMEOUTS).master_for(NAME)
 
     def write(n):
         master.sadd("written:redis-py", n)
@@ -25,7 +39,7 @@ else:
     from celery import Celery
 
     url = ";".join(f"sentinel://127.0.0.1:{port}" for port in ports)
-    options = {"master_name": NAME, "sentinel_kwargs": TIMEOUTS, **TIMEOUTS}
+    options = {"master_name": NAME, "sentinel_kwargs": SENTINEL_KWARGS, **TIMEOUTS}
     app = Celery("tasks", broker=url, backend=url)
     app.conf.update(
         broker_transport_options=options,

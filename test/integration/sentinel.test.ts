@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline';
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
 import { createSentinel } from 'redis';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../scripts/lib/free-port.js';
 import { installSubproject } from '../../scripts/lib/subproject.js';
 import { splitAddress } from '../../src/common/address.js';
@@ -70,11 +70,15 @@ function useFourNodes(): void {
   afterAll(() => rkv('cluster', 'down'));
 }
 
-/** Keeps the clients writing through four faults. The last one drains a node for good. */
+/**
+ * Keeps the clients writing through each of four faults. The last one drains a node for good.
+ *
+ * A fault hits the master, whose sentinel is also the first in the clients' list. That is the worst
+ * case. Clients reorder their lists after a failure, so each test starts new ones.
+ */
 function testFaults(allClients: string[]): void {
-  const acknowledged = new Map(allClients.map((client) => [client, [] as string[]]));
-  const stop = new AbortController();
-  const programs: Promise<unknown>[] = [];
+  let acknowledged: Map<string, string[]>;
+  let firstListed: number;
   let errors = '';
 
   async function storedBy(client: string, node: number): Promise<string[]> {
@@ -107,8 +111,9 @@ function testFaults(allClients: string[]): void {
     fault: (id: number) => Promise<() => unknown>,
     clients = allClients,
   ): Promise<void> {
-    const old = await agreedMaster();
+    const old = firstListed;
     await expectProgress(old);
+    expect(await agreedMaster()).toBe(old);
     const repair = await fault(old);
     try {
       await expectProgress(await agreedMaster(without(old)), clients);
@@ -118,17 +123,25 @@ function testFaults(allClients: string[]): void {
     if (clients !== allClients) await expectProgress(await agreedMaster());
   }
 
-  beforeAll(async () => {
+  beforeEach(async () => {
     const cwd = await installSubproject('test/applications');
-    // The worst case for the first fault: the clients also ask the master first.
-    const master = await agreedMaster();
-    const ports = [master, ...without(master)].map((id) => splitAddress(sentinelOf(id)).port);
+    firstListed = await agreedMaster();
+    await waitFor('a flush', async () => (await call(firstListed, 'FLUSHALL')) === '+OK');
+    acknowledged = new Map(allClients.map((client) => [client, []]));
+    errors = '';
+    const stop = new AbortController();
+    const programs: Promise<unknown>[] = [];
+    // Unlike Debian's old redis-py, recent ones retry a dead sentinel by default.
+    const env = { PYTHONPATH: process.env.REDIS_PY_PATH ?? '' };
+    const ports = [firstListed, ...without(firstListed)].map(
+      (id) => splitAddress(sentinelOf(id)).port,
+    );
     const workers = allClients.includes('celery-results') ? ['celery-worker'] : [];
     for (const client of [...allClients, ...workers]) {
       const command = /celery|py/.test(client)
         ? [PYTHON, 'sentinel.py']
         : [process.execPath, 'sentinel.js'];
-      const options = { cwd, cancelSignal: stop.signal, killSignal: 'SIGKILL' } as const;
+      const options = { cwd, env, cancelSignal: stop.signal, killSignal: 'SIGKILL' } as const;
       const program = execa({
         ...options,
         reject: false,
@@ -138,10 +151,10 @@ function testFaults(allClients: string[]): void {
       createInterface(program.stderr).on('line', (line) => (errors += `${client}: ${line}\n`));
       programs.push(program);
     }
-  });
-  afterAll(async () => {
-    stop.abort();
-    await Promise.all(programs);
+    return async () => {
+      stop.abort();
+      await Promise.all(programs);
+    };
   });
 
   // A Celery worker has no timeout for its BRPOP, so it waits until the node closes the connection.

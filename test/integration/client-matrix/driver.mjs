@@ -10,7 +10,8 @@ const name = 'mymaster';
 
 async function createIoredis() {
   const { Cluster, Redis } = await import('ioredis');
-  if (mode === 'cluster') return new Cluster(nodes, { redisOptions: { ...login, tls } });
+  if (mode === 'cluster')
+    return new Cluster(nodes, { redisOptions: { ...login, tls, socketTimeout: 2000 } });
   const sentinel = {
     name,
     sentinels: nodes,
@@ -25,8 +26,11 @@ async function createIoredis() {
 async function createNodeRedis() {
   const { createClient, createCluster, createSentinel } = await import('redis');
   const defaults = { ...login, socket: { tls: true, ...tls } };
-  if (mode === 'cluster')
-    return createCluster({ rootNodes: nodes.map((socket) => ({ socket })), defaults });
+  if (mode === 'cluster') {
+    const socket = { ...defaults.socket, socketTimeout: 2000, reconnectStrategy: 200 };
+    const rootNodes = nodes.map((socket) => ({ socket }));
+    return createCluster({ rootNodes, defaults: { ...defaults, socket, pingInterval: 1000 } });
+  }
   if (mode === 'standalone')
     return createClient({ ...login, socket: { ...defaults.socket, ...nodes[0] }, database: 1 });
   return createSentinel({

@@ -16,7 +16,7 @@ login = {
 if mode == "cluster":
     client = redis.RedisCluster(startup_nodes=[ClusterNode(HOST, port) for port in ports], **login)
 elif mode == "sentinel":
-    sentinel = redis.Sentinel([(HOST, port) for port in ports], sentinel_kwargs=login)
+    sentinel = redis.Sentinel([(HOST, port) for port in ports], sentinel_kwargs={**login, "retry": None})
     client = sentinel.master_for("mymaster", db=1, **login)
 else:
     client = redis.Redis(HOST, ports[0], db=1, **login)
