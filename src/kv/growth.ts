@@ -78,9 +78,7 @@ export function measureGrowth(source: TxnSource, mutations: readonly Mutation[] 
     const old = source.meta(ref);
     const before = old === null ? 0 : keyBytes + (old.tree?.bytes ?? old.size);
     const after = written === null ? 0 : keyBytes + valueBytes(written);
-    // Readiness probes must succeed, so that a cluster can start on a full disk.
-    if (ref.database === PROBE_DATABASE) continue;
-    if (isScriptStore(ref) && after <= FREE_SCRIPT_STORE_BYTES) continue;
+    if (isExempt(ref, after)) continue;
     total.bytes += after - before;
     total.indexBytes += keyBytes * (Number(hasExpiry(written)) - Number(hasExpiry(old)));
     if (written !== null && after >= before)
@@ -108,6 +106,10 @@ export function neededDiskBytes(growth: Growth): number {
 }
 
 type Write = Exclude<Mutation, { kind: 'delete' }>;
+
+/** Readiness probes must succeed, so that a cluster can start on a full disk. Scripts share their database. */
+const isExempt = (ref: Mutation['ref'], bytes: number): boolean =>
+  isScriptStore(ref) ? bytes <= FREE_SCRIPT_STORE_BYTES : ref.database === PROBE_DATABASE;
 
 const hasExpiry = (key: Pick<Write, 'expiresAt'> | null): boolean =>
   key !== null && key.expiresAt !== null;

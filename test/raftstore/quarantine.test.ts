@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { MonoMs } from '../../src/common/time.js';
 import type { StateMachine } from '../../src/kv/state-machine.js';
 import type { RaftStoreContext } from '../../src/raftstore/context.js';
@@ -47,7 +47,8 @@ describe('appends while disk space is critical', () => {
     });
     const replicas = new Map([1, 2, 3].map((group) => [groupId(group), replica(group - 1)]));
     const health = { acceptsAppends: false };
-    const components = { health, replicas, leaders: { get: () => 2 }, node: 1 };
+    const store = { makeRoom: vi.fn() };
+    const components = { health, store, replicas, leaders: { get: () => 2 }, node: 1 };
     let now = 0;
     const deps = {
       clock: { monotonic: () => now as MonoMs },
@@ -66,6 +67,7 @@ describe('appends while disk space is critical', () => {
     for (const group of [1, 2])
       expect(quarantine.admitMessage(groupId(group), 'append')).toBe(false);
     expect(quarantine.admitMessage(groupId(3), 'heartbeat')).toBe(true);
+    expect(store.makeRoom).toHaveBeenCalledTimes(2);
     expect(tick()).toEqual([2]);
     expect(tick()).toEqual([]);
     quarantine.admitMessage(groupId(3), 'append');

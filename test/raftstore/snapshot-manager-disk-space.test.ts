@@ -8,10 +8,10 @@ const MIB = 2 ** 20;
 /** @param readings - The spare bytes returned by successive disk space checks. */
 function createGuard(dataBytes: number, ...readings: number[]) {
   const clock = manualClock();
-  const spareBytes = async () => readings.shift() ?? expect.fail('unexpected disk space check');
+  const headroomBytes = async () => readings.shift() ?? expect.fail('unexpected disk space check');
   return {
     guard: new SnapshotSpaceGuard(
-      { clock, spareBytes } as unknown as RaftStoreContext,
+      { clock, headroomBytes } as unknown as RaftStoreContext,
       dataBytes,
       0,
     ),
@@ -54,9 +54,9 @@ it.each([
   async (...testCase) => {
     const [, dataBytes, fits] = testCase;
     const clock = manualClock();
-    const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
+    const headroomBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
     const guard = new SnapshotSpaceGuard(
-      { clock, spareBytes } as unknown as RaftStoreContext,
+      { clock, headroomBytes } as unknown as RaftStoreContext,
       dataBytes,
       10 * MIB,
     );
@@ -72,9 +72,9 @@ it.each([
 
 it('uses the received size when it exceeds the announced size', async () => {
   const clock = manualClock();
-  const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
+  const headroomBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
   const guard = new SnapshotSpaceGuard(
-    { clock, spareBytes } as unknown as RaftStoreContext,
+    { clock, headroomBytes } as unknown as RaftStoreContext,
     0,
     10 * MIB,
   );

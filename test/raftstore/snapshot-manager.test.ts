@@ -23,7 +23,7 @@ const TOTALS = { chunks: 1, records: 1, digest: 1 };
 const WAIT = { interval: 1, timeout: 20_000 };
 
 /** Starts receiving a snapshot with the given free disk space and records what happens to it. */
-function receiver(spareBytes = HEADER.dataBytes, isPatched = false) {
+function receiver(headroomBytes = HEADER.dataBytes, isPatched = false) {
   const events: string[] = [];
   const offered: ReceivedSnapshot[] = [];
   let finished = (): void => undefined;
@@ -46,7 +46,7 @@ function receiver(spareBytes = HEADER.dataBytes, isPatched = false) {
   const deps = {
     clock: systemClock,
     limits: { jobBytesPerSecond: 1 },
-    spareBytes: async () => spareBytes,
+    headroomBytes: async () => headroomBytes,
     store: { receive: () => incoming, tables: { isPatched } },
     replicas: { get: () => replica },
     logEvent: () => undefined,

@@ -29,7 +29,7 @@ async function openLeader(maxEntriesInFlight = 100, monotonic = () => 0) {
         : { ok: true, index: logIndex(driver.next + unapplied.length), term: driver.term },
   };
   const clusterClock = { now: () => driver.time++, wallOffsetMs: 0, trusted: true };
-  const health = { diskSpaceLow: false };
+  const disk = { isLow: false };
   const writeBatcher = {
     inFlight: 0,
     window: new PipelineWindow(),
@@ -41,7 +41,7 @@ async function openLeader(maxEntriesInFlight = 100, monotonic = () => 0) {
   const requests = new PendingRequests(
     {
       clusterClock,
-      health,
+      store: { admitsWrites: () => true },
       clock: { monotonic },
       keyspaceEvents: () => 0,
       clusterVersion: () => 0,
@@ -60,6 +60,10 @@ async function openLeader(maxEntriesInFlight = 100, monotonic = () => 0) {
       isLeader: true,
       unavailable: false,
       stateMachine: driver.machine,
+      get isDiskLow() {
+        return disk.isLow;
+      },
+      diskFullRefusal: () => ({ kind: 'refused', code: 'FULL' }),
       wake: () => undefined,
       fail: expect.fail,
     } as never,
@@ -97,7 +101,7 @@ async function openLeader(maxEntriesInFlight = 100, monotonic = () => 0) {
     raft,
     writeBatcher,
     clusterClock,
-    health,
+    disk,
     unapplied,
     results,
     submit,
@@ -237,8 +241,8 @@ describe('a leader', () => {
   });
 
   it('rejects a write that adds data to a nearly full disk, unless it is a readiness probe', async () => {
-    const { health, submit, drain } = await openLeader();
-    health.diskSpaceLow = true;
+    const { disk, submit, drain } = await openLeader();
+    disk.isLow = true;
     submit(INCR, command('del', 'n'), { ...INCR, database: PROBE_DATABASE });
     expect(await drain()).toEqual(['FULL', '0', '1']);
   });

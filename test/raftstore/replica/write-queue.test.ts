@@ -54,7 +54,7 @@ async function lead(driver: Driver, commands: readonly Command[]): Promise<Entry
     clusterClock: { now: () => at(driver.time), wallOffsetMs: 0 },
     keyspaceEvents: () => 0,
     clusterVersion: () => Infinity,
-    health: { diskSpaceLow: false },
+    store: { admitsWrites: () => true },
   };
   const replica = { raft: { status: () => ({ lastIndex: 0 }) }, wake: () => undefined };
   const queue = new WriteQueue(
