@@ -96,7 +96,8 @@ for (const [type, nodeCount] of [
       const keys = await fill((i, value) => ['set', `key:${i}`, value]);
       await forAll(keys, (i) => ['expire', `key:${i}`, 86_400]);
       await expectNoExit(cluster);
-      expect(await send(0, ['info', 'keyspace'])).toContain(`expires=${keys.length}`);
+      const ttls = await Promise.all(keys.map((i) => send(i, ['ttl', `key:${i}`])));
+      expect(ttls.filter((ttl) => Number(ttl) <= 0)).toEqual([]);
 
       expect(await cluster.rkv('cluster', 'down')).toMatchObject({ code: 0 });
       for (const volume of volumes) await volume.fillUntil(0);
