@@ -86,7 +86,8 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
     'With --existing, the restore is online: the cluster may have keys, and keeps serving. Each key appears ' +
     'whole, and a rerun continues where the last run stopped. A pipe is first copied to a temporary file.\n\n' +
     'From an archive, it first replays the changes up to a point into a temporary backup. It exits with 1 if there is no such point, ' +
-    'and never chooses another one. To resume an interrupted restore, pass the ID that it printed to --at.';
+    'and never chooses another one. It exits with 7, and lists the candidates, if a jump of the clocks or a copy of the cluster makes the point ambiguous. ' +
+    'To resume an interrupted restore, pass the ID that it printed to --at.';
   static override examples = [
     '<%= config.bin %> backup restore monday.rkvb',
     'age -d -i key.txt monday.rkvb.age | <%= config.bin %> backup restore -',
@@ -211,7 +212,7 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
       const point = await SelectedPoint.find(archive, at ?? { kind: 'latest' });
       for (const warning of point.warnings) this.note(`warning: ${warning}`);
       if (output === undefined) await this.#checkCanRestore(await point.backupId());
-      this.note(`replaying the archive up to ${point.description}`);
+      this.note(`replaying the archive up to ${point.describe(at)}`);
       if (output !== undefined)
         return this.#reportSaved(await point.save(output, force, scratchDir));
       await point.withTemporaryFile(scratchDir, (backup) =>

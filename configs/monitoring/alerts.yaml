@@ -206,6 +206,14 @@ groups:
           summary: "The archive of {{ $labels.job }} has no recent restorable point"
           runbook: docs/guide/runbook.md#rkvarchivebehind
 
+      - alert: RkvArchiveDamaged
+        expr: max by (job) (rkv_archive_damaged or rkv_findings{kind="archive-forked"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive of {{ $labels.job }} is damaged or forked"
+          runbook: docs/guide/runbook.md#rkvarchivedamaged
+
       # Without abs, a backup from a time when the clocks were ahead would silence the alert.
       - alert: RkvBackupTooOld
         expr: |

@@ -8,6 +8,9 @@ export const MAX_MARK_PAUSE_MS = 1000;
 /** The longest time that a FLUSHDB or FLUSHALL waits for the archiver's mark. */
 export const MAX_FLUSH_WAIT_MS = 2000;
 
+/** The most characters that a renewal may use to describe damage. */
+export const MAX_DAMAGE_LENGTH = 500;
+
 /** The time between marks, unless `--interval` is set. */
 export const DEFAULT_MARK_INTERVAL_MS = 10_000;
 
@@ -34,6 +37,10 @@ export interface RenewArchiveRequest {
   readonly lastPointAt?: number | undefined;
   /** The time between the archiver's marks. */
   readonly intervalMs?: number | undefined;
+  /** Describes the archive's damage, or is empty. If absent, the last report stands. */
+  readonly damage?: string | undefined;
+  /** Whether another copy of the cluster has written to the archive. If absent, the last report stands. */
+  readonly isForked?: boolean | undefined;
   /** Lets the next archiver start at once. */
   readonly release: boolean;
 }

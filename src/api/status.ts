@@ -202,6 +202,8 @@ export const FINDING_SEVERITY = {
   importing: 'warning',
   'archiver-stopped': 'warning',
   'archive-behind': 'warning',
+  'archive-damaged': 'warning',
+  'archive-forked': 'warning',
   'upgrade-unfinished': 'warning',
   'version-held': 'warning',
   'balancer-paused': 'warning',
@@ -263,6 +265,8 @@ export interface ArchiveStatus {
   readonly lastPointAt?: number;
   /** The age of that point by the cluster's clock, in milliseconds. */
   readonly lastPointAgeMs?: number;
+  /** Describes the newest damaged chain. Absent if the archiver knows of none. */
+  readonly damage?: string;
 }
 
 /** Status of the cluster and all its nodes and shards. */

@@ -1,24 +1,16 @@
 /** The output of `rkv backup list`. */
 import type { Archive } from '../tools/archive/archive.js';
 import { findBurstStart } from '../tools/archive/flush-burst.js';
-import type { ChainSummary, Flush } from '../tools/archive/listing.js';
+import { describeFork, FORK_REMEDY } from '../tools/archive/forks.js';
+import type { ArchiveListing, Flush } from '../tools/archive/listing.js';
 import { formatPointId } from '../tools/archive/point-id.js';
 import type { Point } from '../tools/archive/segment.js';
+import { gapsSummary, gapWarnings } from './archive-gaps-view.js';
 import { formatDuration, formatSize } from './status-view.js';
 import { tableOf } from './table.js';
 
 const iso = (time: number): string => new Date(time).toISOString();
 export const pointSummary = (point: Point) => ({ id: formatPointId(point), time: iso(point.time) });
-
-function findGaps(chains: readonly ChainSummary[]) {
-  const ranges = chains.flatMap(({ points }) => points ?? []);
-  return ranges.flatMap(({ last }, i) => {
-    const next = ranges[i + 1]?.first;
-    return next !== undefined && next.time > last.time
-      ? { from: iso(last.time), to: iso(next.time) }
-      : [];
-  });
-}
 
 /** Null unless the last flush ends a burst that began at another point. */
 function pointBeforeLastBurst(flushes: readonly Flush[]) {
@@ -28,14 +20,11 @@ function pointBeforeLastBurst(flushes: readonly Flush[]) {
 }
 
 /** The machine-readable listing. */
-export const listingSummary = (
-  { location, identity }: Archive,
-  { chains, flushes }: { chains: readonly ChainSummary[]; flushes: readonly Flush[] },
-) => ({
+export const listingSummary = ({ location, identity }: Archive, listing: ArchiveListing) => ({
   archive: location,
   cluster: identity.clusterName,
   clusterId: identity.clusterId,
-  chains: chains.map(({ chain, points, fullBytes, segments, segmentBytes, problem }) => ({
+  chains: listing.chains.map(({ chain, points, fullBytes, segments, segmentBytes, problem }) => ({
     chain,
     first: points && pointSummary(points.first),
     last: points && pointSummary(points.last),
@@ -45,24 +34,26 @@ export const listingSummary = (
     segmentBytes,
     problem,
   })),
-  gaps: findGaps(chains),
-  flushes: flushes.map(({ time, database, before }) => ({
+  ...gapsSummary(listing),
+  forks: listing.forks.map(describeFork),
+  flushes: listing.flushes.map(({ time, database, before }) => ({
     time: iso(time),
     database,
     before: pointSummary(before),
   })),
-  beforeLastBurst: pointBeforeLastBurst(flushes),
+  beforeLastBurst: pointBeforeLastBurst(listing.flushes),
 });
 
 /** @param now - Unix time in milliseconds. */
-export function listingText(
-  { archive, cluster, chains, gaps, flushes, beforeLastBurst }: ReturnType<typeof listingSummary>,
-  now: number,
-): string {
+export function listingText(summary: ReturnType<typeof listingSummary>, now: number): string {
+  const { archive, cluster, chains, forks, flushes, beforeLastBurst } = summary;
   const last = chains.findLast((chain) => chain.last !== null)?.last;
-  const state = last
-    ? `the last point is ${last.id}, ${formatDuration(Math.max(0, now - Date.parse(last.time)))} ago`
-    : 'nothing can be restored';
+  const state =
+    forks.length > 0
+      ? 'it is forked'
+      : last
+        ? `the last point is ${last.id}, ${formatDuration(Math.max(0, now - Date.parse(last.time)))} ago`
+        : 'nothing can be restored';
   const lines = [
     `archive of cluster '${cluster}': ${state}`,
     '',
@@ -75,7 +66,8 @@ export function listingText(
       CHANGES: ({ segmentBytes }) => formatSize(segmentBytes),
     }),
     ...chains.flatMap(({ problem }) => (problem === null ? [] : `warning: ${problem}`)),
-    ...gaps.map(({ from, to }) => `warning: there is a gap from ${from} to ${to}`),
+    ...gapWarnings(summary),
+    ...forks.map((fork) => `warning: ${fork}; ${FORK_REMEDY}`),
   ];
   const latest = flushes.at(-1);
   if (latest === undefined) return lines.join('\n');

@@ -45,6 +45,11 @@ export const followFlags = {
     description: 'Time between full backups (default: 1d)',
     ...withFollow,
   }),
+  'verify-every': durationFlag({
+    description:
+      'Time between verifications of the current chain, which read all of it (default: 6h)',
+    ...withFollow,
+  }),
   interval: durationFlag({
     description: 'Time between the points of a cluster with several shards (default: 10s)',
     ...withFollow,
@@ -99,6 +104,7 @@ export async function followCluster(
     intervalMs: flags.interval ?? DEFAULT_MARK_INTERVAL_MS,
     fullEveryMs: flags['full-every'] ?? DAY_MS,
     retainMs: flags.retain ?? 7 * DAY_MS,
+    verifyEveryMs: flags['verify-every'] ?? DAY_MS / 4,
     spoolDirectory: flags['spool-dir'] ?? tmpdir(),
     spoolBytes: flags['spool-size'] ?? GIB,
     timeoutMs,

@@ -1,16 +1,18 @@
 /** Turns the point that `rkv backup restore` was asked for into a backup file. */
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { RkvError } from '../api/errors.js';
 import type { Archive } from '../tools/archive/archive.js';
-import {
-  type FoundPoint,
-  findPoint,
-  type PointTarget,
-  withNearestPoint,
-} from '../tools/archive/find-point.js';
+import type { FoundPoint } from '../tools/archive/chain-search.js';
+import { findPoint, type PointTarget } from '../tools/archive/find-point.js';
 import { findBurstStart } from '../tools/archive/flush-burst.js';
-import { type ChainSummary, type Flush, listArchive } from '../tools/archive/listing.js';
+import {
+  type ArchiveListing,
+  type ChainSummary,
+  type Flush,
+  listArchive,
+} from '../tools/archive/listing.js';
+import { withNearestPoint } from '../tools/archive/nearest-point.js';
+import { openStretchEnd } from '../tools/archive/point-gaps.js';
 import { describePoint, formatPointId } from '../tools/archive/point-id.js';
 import { backupIdOf } from '../tools/archive/replayer.js';
 import { withScratchDirectory } from '../tools/archive/scratch.js';
@@ -19,11 +21,16 @@ import { SHRINK_FACTOR } from '../tools/backup/prune.js';
 import { createOutputFile, fileError } from '../tools/output-file.js';
 import { exitOnSignal, exitQuietlyOnSignal } from './exit.js';
 import type { PointBackup } from './restore-view.js';
+import { formatDuration } from './status-view.js';
 import { withTransferProgress } from './transfer.js';
 
 /** The latest point is rarely the one that an operator wants after a flush. */
 function warnOfFlush(flushes: readonly Flush[], latest: FoundPoint): string[] {
-  const flush = flushes.findLast(({ time }) => time <= latest.time);
+  // A flush comes after the latest point only if that is its point before. Its time may be later anyway,
+  // if the clocks were set back.
+  const flush = flushes.findLast(
+    ({ time, before }) => time <= latest.time || before.time !== latest.time,
+  );
   if (flush === undefined) return [];
   const command = flush.database === null ? 'FLUSHALL' : `FLUSHDB of database ${flush.database}`;
   const first = findBurstStart(flushes, flush);
@@ -48,6 +55,23 @@ function warnOfLoss(chains: readonly ChainSummary[], latest: FoundPoint): string
   ];
 }
 
+/** A copy of the cluster that takes over an unused archive cannot be told from a rollback. */
+function warnOfOtherHistory(chains: readonly ChainSummary[], latest: FoundPoint): string[] {
+  const ranges = chains.flatMap(({ points }) => points ?? []);
+  const feed = ranges.find(({ last }) => last.chain === latest.chain)?.feed;
+  const other = ranges.findLast((range) => range.feed !== feed);
+  if (feed === undefined || other === undefined) return [];
+  return [
+    `the latest point does not continue chain ${other.last.chain}: the cluster was recovered, rolled back, recreated or unfollowed, or a copy of it took over the archive; for the end of that chain, pass --at ${formatPointId(other.last)}`,
+  ];
+}
+
+function warnOfOpenStretch({ end }: ArchiveListing): string[] {
+  const time = end && openStretchEnd(end);
+  if (time === null) return [];
+  return [`the latest point lacks archived changes up to ${new Date(time).toISOString()}`];
+}
+
 /** If the archive lacks the point or is damaged, the error names the nearest good point. */
 export class SelectedPoint {
   readonly warnings: readonly string[];
@@ -66,13 +90,23 @@ export class SelectedPoint {
       throw await withNearestPoint(archive, target, error);
     });
     if (target.kind !== 'latest') return new SelectedPoint(archive, point, []);
-    const { chains, flushes } = await listArchive(archive);
-    const warnings = [...warnOfFlush(flushes, point), ...warnOfLoss(chains, point)];
+    const listing = await listArchive(archive);
+    const { chains, flushes } = listing;
+    const warnings = [
+      ...warnOfFlush(flushes, point),
+      ...warnOfLoss(chains, point),
+      ...warnOfOtherHistory(chains, point),
+      ...warnOfOpenStretch(listing),
+    ];
     return new SelectedPoint(archive, point, warnings);
   }
 
-  get description(): string {
-    return describePoint(this.#point);
+  /** Names the point, and for a requested time says how far back it is. */
+  describe(target: PointTarget | undefined): string {
+    const distanceMs = target?.kind === 'time' ? target.time - this.#point.time : 0;
+    const distance =
+      distanceMs < 1000 ? '' : `, ${formatDuration(distanceMs)} before the requested time`;
+    return describePoint(this.#point) + distance;
   }
 
   /** Returns the ID that the backup will have, without a replay. */
@@ -129,9 +163,7 @@ export class SelectedPoint {
       };
       return { ...backup, path, point };
     } catch (error) {
-      // The replay knows better than the checksums, which would recommend the same point again.
-      if ((error as RkvError).details?.hint !== undefined) throw error;
-      throw await withNearestPoint(archive, { kind: 'time', time: this.#point.time }, error);
+      throw await withNearestPoint(archive, { kind: 'id', ...this.#point }, error);
     } finally {
       unlisten();
     }

@@ -289,9 +289,10 @@ function lastBackupLine({ cluster: { lastBackupAt } }: ClusterStatus): string[] 
 
 function lastPointLine({ cluster: { archive } }: ClusterStatus): string[] {
   if (archive === undefined) return [];
-  const { running, lastPointAgeMs } = archive;
+  const { running, lastPointAgeMs, damage } = archive;
   const age = lastPointAgeMs === undefined ? 'none yet' : `${formatDuration(lastPointAgeMs)} ago`;
-  return [`last restorable point: ${age} (archiver ${running ? 'running' : 'stopped'})`];
+  const state = `archiver ${running ? 'running' : 'stopped'}${damage ? ', archive damaged' : ''}`;
+  return [`last restorable point: ${age} (${state})`];
 }
 
 /** Warnings leave the health at `ok`, and the tables can push them off the screen. */

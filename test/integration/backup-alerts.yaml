@@ -101,10 +101,18 @@ tests:
         values: 0+0x340
       - series: rkv_findings{job="crashed-early", kind="archiver-stopped"}
         values: 1+0x340
+      - series: rkv_archive_damaged{job="damaged"}
+        values: 1+0x5 0+0x334
+      - series: rkv_archive_damaged{job="forked"}
+        values: 0+0x340
+      - series: rkv_findings{job="forked", kind="archive-forked"}
+        values: 1+0x5 0+0x334
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 15m
         exp_samples:
+          - { labels: '{alertname="RkvArchiveDamaged", job="damaged"}', value: 1 }
+          - { labels: '{alertname="RkvArchiveDamaged", job="forked"}', value: 1 }
           - { labels: '{alertname="RkvArchiveBehind", job="stalled"}', value: 1 }
           - { labels: '{alertname="RkvArchiveBehind", job="crashed-early"}', value: 1 }
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})

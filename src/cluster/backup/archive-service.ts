@@ -4,11 +4,12 @@
  *
  * @see docs/internals/archive.md
  */
-import type {
-  FeedVersion,
-  ReadChangesReply,
-  ReadChangesRequest,
-  RenewArchiveRequest,
+import {
+  type FeedVersion,
+  MAX_DAMAGE_LENGTH,
+  type ReadChangesReply,
+  type ReadChangesRequest,
+  type RenewArchiveRequest,
 } from '../../api/archive.js';
 import type { RangeRevision } from '../../api/backup.js';
 import { ARCHIVE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
@@ -130,6 +131,8 @@ export class ArchiveService {
       throw new RkvError('USAGE', `the owner must have 1 to ${MAX_OWNER_LENGTH} characters`);
     if (![lastPointAt, intervalMs].every(Number.isFinite))
       throw new RkvError('USAGE', 'lastPointAt and intervalMs must be finite');
+    if ((request.damage ?? '').length > MAX_DAMAGE_LENGTH)
+      throw new RkvError('USAGE', `damage must have at most ${MAX_DAMAGE_LENGTH} characters`);
     const before = await readLatestMetadata(this.#deps, timeoutMs);
     checkArchiveVersion(before.clusterVersion);
     const newFeed = asBuffer(randomBytes(8)).toString('hex');

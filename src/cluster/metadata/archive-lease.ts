@@ -34,6 +34,7 @@ export function renewArchive(metadata: ClusterMetadata, renewal: ArchiveRenewal)
   const renewals = lease?.renewals ?? 0;
   const wasRolledBack =
     known !== undefined && known.feed === lease?.feed && known.renewals > renewals;
+  const { damage = lease?.damage, isForked = lease?.isForked } = renewal;
   const archive = {
     owner: release ? null : owner,
     startedAt: lease?.startedAt ?? at,
@@ -42,6 +43,8 @@ export function renewArchive(metadata: ClusterMetadata, renewal: ArchiveRenewal)
     renewals: renewals + 1,
     lastPointAt,
     ...(intervalMs !== undefined && { intervalMs }),
+    ...(damage && { damage }),
+    ...(isForked && { isForked }),
   };
   return { ...metadata, archive };
 }

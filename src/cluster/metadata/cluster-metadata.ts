@@ -137,6 +137,10 @@ export interface ArchiveLease {
   readonly lastPointAt: number;
   /** The time between the archiver's marks. Absent means the default. */
   readonly intervalMs?: number;
+  /** Describes the archive's damage. Absent if the archiver knows of none. */
+  readonly damage?: string;
+  /** Set if another copy of the cluster has written to the archive. */
+  readonly isForked?: true;
 }
 
 export const NO_USERS: UserTable = { version: 0, lastRequestId: null, records: [] };

@@ -31,16 +31,18 @@ function describeAge(ms: number): string {
 export function archiveStatus(metadata: ClusterMetadata, now: number): ArchiveStatus | null {
   const { archive, wallOffsetMs = 0 } = metadata;
   if (archive === undefined) return null;
-  const { lastPointAt } = archive;
+  const { lastPointAt, damage } = archive;
   return {
     running: isArchiverRunning(archive, now - wallOffsetMs),
     startedAt: archive.startedAt + wallOffsetMs,
     ...(lastPointAt > 0 && { lastPointAt, lastPointAgeMs: Math.max(0, now - lastPointAt) }),
+    ...(damage !== undefined && { damage }),
   };
 }
 
 export const backupFindings = (observed: Observations): Finding[] => [
   ...staleArchive(observed),
+  ...unsoundArchive(observed),
   ...oldBackup(observed),
 ];
 
@@ -67,6 +69,26 @@ function* staleArchive({ metadata, now }: Observations): Iterable<Finding> {
       summary: `The archiver is running, but ${state}.`,
       remedy:
         'Read its log. The destination may be failing or slow, or a full backup, a restore or an import may be unfinished.',
+    };
+}
+
+function* unsoundArchive({ metadata: { archive } }: Observations): Iterable<Finding> {
+  if (archive?.damage !== undefined)
+    yield {
+      kind: 'archive-damaged',
+      nodes: [],
+      summary: `The archive is damaged: ${archive.damage}.`,
+      remedy:
+        "The archiver does not add to a damaged chain. Check its storage with `rkv backup verify LOCATION`. To dismiss this, delete the file `damaged` in that chain's directory.",
+    };
+  if (archive?.isForked)
+    yield {
+      kind: 'archive-forked',
+      nodes: [],
+      summary:
+        "Another copy of this cluster has written to its archive, so a restore needs a point's ID.",
+      remedy:
+        "Stop the wrong copy's archiver, and move its chain-* directories out of the archive. `rkv backup list LOCATION` names them.",
     };
 }
 

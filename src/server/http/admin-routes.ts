@@ -75,6 +75,7 @@ const Archive = Type.Object({
   running: Type.Boolean(),
   startedAt: Type.Number(),
   ...fields(Type.Optional(Type.Number()), 'lastPointAt', 'lastPointAgeMs'),
+  damage: Type.Optional(Type.String()),
 });
 const Status = Type.Object({
   cluster: Type.Object({

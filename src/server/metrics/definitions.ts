@@ -445,6 +445,10 @@ const METRICS_BY_NAME = {
     'Unix time of the last restorable point of continuous backup, or 0 if there is none.',
     ({ meta }) => seconds(meta.metadata.archive?.lastPointAt ?? 0),
   ),
+  rkv_archive_damaged: gauge(
+    '1 if the archiver has found damage in a chain of the archive, and otherwise 0.',
+    ({ meta }) => Number(meta.metadata.archive?.damage !== undefined),
+  ),
   rkv_archive_max_point_age_seconds: gauge(
     'Age of the last restorable point above which the archive is behind: 5 minutes, or more with a longer `--interval`.',
     ({ meta }) => seconds(maxPointAgeMs(meta.metadata)),

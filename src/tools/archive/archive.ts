@@ -1,4 +1,5 @@
 /** The objects of an archive. See docs/internals/archive.md#layout. */
+import type { FeedVersion } from '../../api/archive.js';
 import type { BackupManifest } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
 import { BackupReader } from '../../cluster/backup/backup-stream.js';
@@ -30,9 +31,27 @@ export interface ChainFiles {
   readonly firstMissing: number | null;
   /** Its deletion has begun. */
   readonly isPruned: boolean;
+  /** An archiver has found damage in it. See `Archive.readDamage`. */
+  readonly isMarkedDamaged: boolean;
+}
+
+export interface ChainDamage {
+  readonly message: string;
+  /** The number of segments that can still be restored. */
+  readonly goodSegments: number;
+}
+
+/** Shows that an archiver is running. */
+export interface Heartbeat {
+  /** The last version of the feed that the archiver has seen. */
+  readonly version: FeedVersion;
+  /** Differs in every heartbeat. */
+  readonly token: string;
 }
 
 const IDENTITY = 'archive.json';
+const HEARTBEAT = 'heartbeat';
+const DAMAGED = 'damaged';
 const FULL = 'full.rkvb';
 const FULL_STORED = 'full.stored';
 const HEAD = 'head';
@@ -55,17 +74,23 @@ export function toDamage(error: unknown): RkvError {
   throw error;
 }
 
+/** Returns null for a missing object, or for one that is not JSON. */
+function parseJson<T>(bytes: Buffer | null): Partial<T> | null {
+  try {
+    return bytes && JSON.parse(bytes.toString());
+  } catch {
+    return null;
+  }
+}
+
+const toJsonLine = (value: unknown): Buffer => Buffer.from(`${JSON.stringify(value)}\n`);
+
 async function readIdentity(destination: Destination): Promise<ArchiveIdentity | null> {
   const name = `${IDENTITY} in ${destination.location}`;
   const bytes = await destination.read(IDENTITY);
   if (bytes === null) return null;
-  let stored: Partial<ArchiveIdentity & { format: number }> | null = null;
-  try {
-    stored = JSON.parse(bytes.toString());
-  } catch {
-    // Reported below.
-  }
-  const { format, clusterId, clusterName } = stored ?? {};
+  const { format, clusterId, clusterName } =
+    parseJson<ArchiveIdentity & { format: number }>(bytes) ?? {};
   if (typeof format === 'number') checkFormat(name, format);
   if (typeof clusterId === 'string' && typeof clusterName === 'string')
     return { clusterId, clusterName };
@@ -132,8 +157,8 @@ export class Archive {
 
   /** Creates the archive unless it exists. Throws like `openFor`. */
   async initialize(): Promise<void> {
-    const json = `${JSON.stringify({ format: ARCHIVE_FORMAT, ...this.identity })}\n`;
-    if (!(await this.#destination.create(IDENTITY, Buffer.from(json))))
+    const json = toJsonLine({ format: ARCHIVE_FORMAT, ...this.identity });
+    if (!(await this.#destination.create(IDENTITY, json)))
       await Archive.openFor(this.#destination, this.identity);
   }
 
@@ -170,7 +195,17 @@ export class Archive {
     const firstMissing = consecutive < segments ? consecutive : null;
     const isPruned = objects.some(({ name }) => name === TOMBSTONE);
     const hadFull = objects.some(({ name }) => name === FULL || name === FULL_STORED);
-    return { chain, fullBytes, hadFull, segments, segmentBytes, firstMissing, isPruned };
+    const isMarkedDamaged = objects.some(({ name }) => name === DAMAGED);
+    return {
+      chain,
+      fullBytes,
+      hadFull,
+      segments,
+      segmentBytes,
+      firstMissing,
+      isPruned,
+      isMarkedDamaged,
+    };
   }
 
   async readSegment(chain: number, sequence: number): Promise<Segment> {
@@ -270,6 +305,30 @@ export class Archive {
       (await destination.create(path, bytes)) || (await destination.read(path))?.equals(bytes);
     if (isStored) await destination.replace(pathOf(chain, HEAD), Buffer.from(`${sequence + 1}\n`));
     return isStored === true;
+  }
+
+  /** Returns null if there is no heartbeat, or if it is damaged. The next one replaces it. */
+  async readHeartbeat(): Promise<Heartbeat | null> {
+    const { version, token } = parseJson<Heartbeat>(await this.#destination.read(HEARTBEAT)) ?? {};
+    const isValid = typeof version?.feed === 'string' && Number.isSafeInteger(version.renewals);
+    return isValid && typeof token === 'string' ? { version, token } : null;
+  }
+
+  writeHeartbeat(heartbeat: Heartbeat): Promise<void> {
+    return this.#destination.replace(HEARTBEAT, toJsonLine(heartbeat));
+  }
+
+  /** Returns what `markDamaged` has stored, or null. A restore ignores it, and checks the chain itself. */
+  async readDamage(chain: number): Promise<ChainDamage | null> {
+    const bytes = await this.#destination.read(pathOf(chain, DAMAGED));
+    if (bytes === null) return null;
+    const { message = `chain ${chain} is damaged`, goodSegments = 0 } =
+      parseJson<ChainDamage>(bytes) ?? {};
+    return { message, goodSegments };
+  }
+
+  markDamaged(chain: number, damage: ChainDamage): Promise<void> {
+    return this.#destination.replace(pathOf(chain, DAMAGED), toJsonLine(damage));
   }
 
   /** A tombstone keeps an interrupted deletion from looking like damage. */

@@ -1,6 +1,6 @@
 /**
  * Follows a cluster into an archive. One loop reads changes, takes marks and seals segments, and only
- * that loop changes which chains are open. Uploads, the full backup, the lease and pruning run beside it.
+ * that loop changes which chains are open. Uploads, the full backup, the lease and maintenance run beside it.
  *
  * @see docs/internals/archive.md#the-archiver
  */
@@ -13,14 +13,15 @@ import { readRecords } from '../../cluster/backup/change-record.js';
 import { Position } from '../../cluster/backup/position.js';
 import { Backoff } from '../../common/backoff.js';
 import { sleep } from '../../common/clock.js';
-import { toDamage } from './archive.js';
+import { type ChainOutline, feedOf, isReadable } from './chain-outline.js';
 import { ChainWriter } from './chain-writer.js';
 import { type ArchiverContext, CALL_TIMEOUT_MS, toCurable } from './context.js';
 import { type ArchiverEvent, FailureReporter } from './events.js';
 import { Lease } from './lease.js';
+import { LocationClaim } from './location-claim.js';
+import { Maintenance } from './maintenance.js';
 import { Marks } from './marks.js';
 import { describePoint } from './point-id.js';
-import { pruneChains } from './retention.js';
 import type { ChainState, Point, Segment } from './segment.js';
 import { Uploader } from './uploader.js';
 
@@ -49,11 +50,13 @@ const READ_TIMEOUT = new Backoff(CALL_TIMEOUT_MS, 60_000);
 /** Between unscheduled full backups, which would otherwise prolong the overload that causes gaps. */
 const FULL_BACKOFF = new Backoff(2000, 30 * 60_000);
 const FULL_BACKOFF_RESET_MS = 60 * 60_000;
-const MAINTENANCE_MS = 10 * 60_000;
+const OTHER_HISTORY = 'the cluster was recovered, rolled back, recreated or unfollowed';
 
 export class Archiver {
   readonly #context: ArchiverContext;
   readonly #lease: Lease;
+  readonly #location: LocationClaim;
+  readonly #maintenance: Maintenance;
   readonly #marks: Marks;
   readonly #uploader: Uploader;
   readonly #readFailures: FailureReporter;
@@ -70,14 +73,18 @@ export class Archiver {
   /** The recent full backups that failed or followed a gap. */
   #setbacks = 0;
   #fullEndedAt = -Infinity;
-  #maintainAt = 0;
-  #isMaintaining = false;
   /** Set once a stop was requested: when to give up on the last changes. */
   #stopBy: number | null = null;
 
   constructor(context: ArchiverContext) {
     this.#context = context;
     this.#lease = new Lease(context);
+    this.#location = new LocationClaim(context, this.#lease);
+    this.#maintenance = new Maintenance(context, this.#lease, {
+      currentChain: () =>
+        this.#chains.findLast(({ full }) => full === 'stored')?.writer.identity.chain ?? null,
+      onDamage: (chain) => this.#abandon(chain),
+    });
     this.#marks = new Marks(context);
     this.#uploader = new Uploader(context);
     this.#readFailures = new FailureReporter(context, 'read changes');
@@ -97,37 +104,39 @@ export class Archiver {
       this.#stopBy = clock.monotonic() + options.timeoutMs;
     });
     await this.#uploader.checkSpool();
-    const tail = await this.#findTail();
-    const known = tail instanceof RkvError ? undefined : tail?.header.version;
+    const known = (await archive.readHeartbeat())?.version;
     if (!(await this.#lease.acquire(known, signal))) return null;
     try {
-      await archive.initialize();
-      await this.#resume();
+      const chains = await this.#location.claim(signal);
+      if (chains === null) return null;
+      this.#resume(chains);
       while (!signal.aborted) await this.#step();
       await this.#finish();
       return this.#lastPoint;
     } finally {
       this.#stopBy = clock.monotonic();
+      this.#maintenance.stop();
+      this.#location.release();
       await this.#uploader.close();
       await this.#lease.release();
     }
   }
 
-  /** Returns the last segment of the newest chain with a full backup, or what is wrong with that chain. */
-  async #findTail(): Promise<Segment | RkvError | null> {
-    const { archive } = this.#context;
-    for await (const { chain, fullBytes, segments, firstMissing } of archive.chains())
-      if (fullBytes !== null)
-        return archive.readSegment(chain, firstMissing ?? segments - 1).catch(toDamage);
-    return null;
-  }
-
-  /** Reads the archive again, since the previous archiver may have written until it lost the lease. */
-  async #resume(): Promise<void> {
-    this.#nextChain = ((await this.#context.archive.chainNumbers()).at(-1) ?? 0) + 1;
-    const tail = await this.#findTail();
-    if (tail === null) return;
-    if (tail instanceof RkvError) return this.#warn('gap', `${tail.message}; starting a new chain`);
+  /** Continues the newest chain of this cluster's feed, even if another feed has newer ones. */
+  #resume(outlines: readonly ChainOutline[]): void {
+    const { feed } = this.#lease.version;
+    const stored = outlines.filter(({ files }) => files.fullBytes !== null);
+    const own = stored.find((chain) => !isReadable(chain) || feedOf(chain) === feed);
+    if (own === undefined) {
+      if (stored[0]?.tail) this.#warnOfGap(stored[0].tail.header.state, OTHER_HISTORY);
+      return;
+    }
+    const { files, tail, endDamage } = own;
+    this.#maintenance.inherit(files.chain);
+    if (tail === null || endDamage || files.firstMissing !== null || files.isMarkedDamaged) {
+      this.#warn('gap', `chain ${files.chain} is damaged; starting a new chain`);
+      return;
+    }
     const { version, state } = tail.header;
     const writer = ChainWriter.resume(tail);
     const chain: OpenChain = {
@@ -143,9 +152,9 @@ export class Archiver {
   }
 
   async #step(): Promise<void> {
-    const { clock } = this.#context;
     this.#closeSupersededChains();
-    if (!this.#isMaintaining && clock.monotonic() >= this.#maintainAt) void this.#maintain();
+    // A fork shows only once this archiver has added to the archive.
+    if (this.#uploader.hasUploaded) this.#maintenance.startDueWork();
     const hasChain = this.#chains.length > 0;
     if (!hasChain) this.#marks.expedite();
     if (this.#marks.isDue && (hasChain || this.#mayStartChain())) {
@@ -207,7 +216,7 @@ export class Archiver {
     if (newest === undefined) return 0;
     const { version } = this.#lease;
     if (version.feed !== newest.version.feed) {
-      await this.#endChains('the cluster was recovered, rolled back, recreated or unfollowed');
+      await this.#endChains(OTHER_HISTORY);
       return 0;
     }
     for (const chain of this.#chains) chain.version = version;
@@ -282,7 +291,8 @@ export class Archiver {
 
   /** Waits while the spool is full, which leaves further changes in the nodes' buffers. */
   async #sealChain(chain: OpenChain): Promise<void> {
-    const { bytes } = await chain.writer.seal(chain.version, this.#context.options.intervalMs);
+    const { intervalMs } = this.#context.options;
+    const { bytes } = await chain.writer.seal(chain.version, intervalMs, this.#location.uptimeMs);
     const onUploaded = ({ state }: Segment['header']): void => {
       chain.uploaded = state;
       this.#publish(chain);
@@ -304,9 +314,25 @@ export class Archiver {
     const [oldest] = this.#chains.splice(0);
     this.#possibleGapSince = null;
     this.#countSetback();
-    if (oldest === undefined) return;
-    const last = describePoint(oldest.writer.cursor.state.lastPoint);
+    if (oldest !== undefined) this.#warnOfGap(oldest.writer.cursor.state, reason);
+  }
+
+  #warnOfGap({ lastPoint }: ChainState, reason: string): void {
+    const last = describePoint(lastPoint);
     this.#warn('gap', `the archive has a gap after ${last}: ${reason}; starting a new chain`);
+  }
+
+  /** Stops adding to a damaged chain, if it is open. Its last point no longer counts as restorable. */
+  #abandon(damaged: number): void {
+    const chain = this.#chains.find(({ writer }) => writer.identity.chain === damaged);
+    if (chain === undefined) return;
+    chain.full = 'failed';
+    this.#countSetback();
+    if (this.#lastPoint?.chain === damaged) {
+      this.#lastPoint = null;
+      this.#lease.lastPointAt = chain.writer.identity.startedAt;
+    }
+    this.#warn('gap', `chain ${damaged} is damaged; starting a new chain`);
   }
 
   /** The newer chain has all that the older one has not sealed yet. */
@@ -334,7 +360,7 @@ export class Archiver {
     );
   }
 
-  /** After a jump of the wall clocks, a new chain keeps the times within each chain ascending. */
+  /** After a jump of the wall clocks, a new chain keeps the times of most chains ascending. */
   #isFullDue({ manifest: { createdAt, wallOffsetMs } }: Mark): boolean {
     const chain = this.#chains.at(-1);
     if (chain === undefined || chain.wallOffsetMs !== wallOffsetMs) return true;
@@ -343,6 +369,10 @@ export class Archiver {
 
   async #startChain(): Promise<void> {
     const { admin, archive, options } = this.#context;
+    // During a fork, the other archiver takes numbers too.
+    const numbers = await archive.chainNumbers().catch(toRkvError);
+    if (numbers instanceof RkvError) return this.#onFullFailed(numbers);
+    this.#nextChain = Math.max(this.#nextChain, (numbers.at(-1) ?? 0) + 1);
     const { version } = this.#lease;
     // An open chain reads nothing during this call, so it gets a short timeout at first.
     const isFirstTry = this.#chains.length > 0 && this.#setbacks === 0;
@@ -390,7 +420,7 @@ export class Archiver {
     if (this.#chains[1] === chain) this.#setbacks = 0;
     chain.full = 'stored';
     this.#fullEndedAt = clock.monotonic();
-    this.#maintainAt = 0;
+    this.#maintenance.surveySoon();
     this.#publish(chain);
     const first = describePoint({ chain: number, index: 0, time });
     this.#inform('full-backup', `the full backup is stored; following changes from ${first}`);
@@ -401,29 +431,6 @@ export class Archiver {
     this.#countSetback();
     this.#fullEndedAt = this.#context.clock.monotonic();
     this.#warn('failing', `the full backup did not finish: ${message}`);
-  }
-
-  /** Notices if files of the current chain were deleted, and prunes old chains. */
-  async #maintain(): Promise<void> {
-    const { archive, clock, options } = this.#context;
-    this.#isMaintaining = true;
-    this.#maintainAt = clock.monotonic() + MAINTENANCE_MS;
-    try {
-      for (const chain of this.#chains.filter(({ full }) => full === 'stored')) {
-        const files = await archive.files(chain.writer.identity.chain);
-        if (files.fullBytes !== null && files.firstMissing === null) continue;
-        chain.full = 'failed';
-        this.#countSetback();
-        this.#warn('gap', `files of chain ${files.chain} are missing; starting a new chain`);
-        await archive.initialize();
-      }
-      for await (const chain of pruneChains(archive, options.retainMs, clock.wall()))
-        this.#inform('pruned', `deleted chain ${chain}, which is no longer needed`);
-    } catch (thrown) {
-      if (this.#stopBy === null)
-        this.#warn('failing', `cannot prune: ${toRkvError(thrown).message}`);
-    }
-    this.#isMaintaining = false;
   }
 
   #inform(event: ArchiverEvent['event'], message: string): void {

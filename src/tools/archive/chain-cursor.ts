@@ -2,10 +2,18 @@
 import { RkvError } from '../../api/errors.js';
 import { type ChangeRecord, decodeSummaries } from '../../cluster/backup/change-record.js';
 import { Position } from '../../cluster/backup/position.js';
-import type { ChainState, FlushPart, Point, SegmentItem, StoredMark } from './segment.js';
+import type {
+  ChainState,
+  FlushPart,
+  Point,
+  PointStep,
+  SegmentItem,
+  StoredMark,
+} from './segment.js';
 
 interface ChainObserver {
-  onPoint?(point: Point): void;
+  /** Called for each point. */
+  onStep?(step: PointStep): void;
   onFlush?(part: FlushPart): void;
   /** Called for each batch of a record, in order, with the last point before it. */
   onBatch?(before: Point): void;
@@ -60,10 +68,11 @@ export class ChainCursor {
 
   #passMark({ createdAt, wallOffsetMs, keys }: StoredMark): void {
     this.#index++;
+    const jumpMs = wallOffsetMs - this.#wallOffsetMs;
     this.#wallOffsetMs = wallOffsetMs;
     this.#peakKeys = Math.max(this.#peakKeys, keys);
     this.#clusterTime = Math.max(this.#clusterTime, createdAt - wallOffsetMs);
-    this.#addPoint();
+    this.#addPoint(jumpMs);
   }
 
   #passRecord(record: ChangeRecord): void {
@@ -86,10 +95,12 @@ export class ChainCursor {
     }
   }
 
-  #addPoint(): void {
-    const time = this.#clusterTime + this.#wallOffsetMs;
-    this.#lastPoint = { chain: this.#lastPoint.chain, index: this.#index, time };
+  #addPoint(jumpMs = 0): void {
+    const from = this.#lastPoint;
+    const wallOffsetMs = this.#wallOffsetMs;
+    const time = this.#clusterTime + wallOffsetMs;
+    this.#lastPoint = { chain: from.chain, index: this.#index, time };
     this.#hasWritesAfterPoint = false;
-    this.#observer.onPoint?.(this.#lastPoint);
+    this.#observer.onStep?.({ from, to: this.#lastPoint, wallOffsetMs, jumpMs });
   }
 }

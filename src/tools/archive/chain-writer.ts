@@ -4,9 +4,12 @@ import type { BackupManifest } from '../../api/backup.js';
 import type { ChangeRecord } from '../../cluster/backup/change-record.js';
 import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { ChainCursor } from './chain-cursor.js';
+import { toPointGap } from './point-gaps.js';
 import {
   encodeSegment,
   type FlushPart,
+  type PointGap,
+  type PointStep,
   type Segment,
   type SegmentHeader,
   type SegmentItem,
@@ -14,12 +17,16 @@ import {
 } from './segment.js';
 
 type ChainIdentity = Pick<SegmentHeader, 'clusterId' | 'chain' | 'backupId' | 'startedAt'>;
-type Links = Pick<SegmentHeader, 'sequence' | 'previous' | 'previousWithFlushes'>;
+type Links = Pick<
+  SegmentHeader,
+  'sequence' | 'previous' | 'previousWithFlushes' | 'previousWithGaps'
+>;
 
 const linksAfter = (header: SegmentHeader, checksum: string): Links => ({
   sequence: header.sequence + 1,
   previous: checksum,
   previousWithFlushes: header.flushes.length > 0 ? header.sequence : header.previousWithFlushes,
+  previousWithGaps: header.gaps?.length ? header.sequence : (header.previousWithGaps ?? null),
 });
 
 export class ChainWriter {
@@ -27,6 +34,10 @@ export class ChainWriter {
   readonly cursor: ChainCursor;
   readonly #items = new ByteWriter();
   readonly #flushes: FlushPart[] = [];
+  readonly #gaps: PointGap[] = [];
+  readonly #wallOffsets = new Set<number>();
+  /** The time between marks, as of the last segment. */
+  #intervalMs: number | undefined;
   #links: Links;
   /** The users that this writer stored last, as JSON. */
   #users: string | null = null;
@@ -34,7 +45,10 @@ export class ChainWriter {
   private constructor(identity: ChainIdentity, state: SegmentHeader['state'], links: Links) {
     this.identity = identity;
     this.#links = links;
-    this.cursor = new ChainCursor(state, { onFlush: (part) => this.#flushes.push(part) });
+    this.cursor = new ChainCursor(state, {
+      onFlush: (part) => this.#flushes.push(part),
+      onStep: (step) => this.#onStep(step),
+    });
   }
 
   /** Starts a chain at its full backup. Call `seal` next, since the first segment has no items. */
@@ -50,18 +64,21 @@ export class ChainWriter {
         wallOffsetMs,
         peakKeys,
       },
-      { sequence: 0, previous: null, previousWithFlushes: null },
+      { sequence: 0, previous: null, previousWithFlushes: null, previousWithGaps: null },
     );
   }
 
   /** Continues a chain after its last segment. */
   static resume({ header, checksum }: Segment): ChainWriter {
     const { clusterId, chain, backupId, startedAt, state } = header;
-    return new ChainWriter(
+    const writer = new ChainWriter(
       { clusterId, chain, backupId, startedAt },
       state,
       linksAfter(header, checksum),
     );
+    writer.#intervalMs = header.intervalMs;
+    for (const offsetMs of header.wallOffsets ?? []) writer.#wallOffsets.add(offsetMs);
+    return writer;
   }
 
   /** The size of the items since the last seal, before compression. */
@@ -90,6 +107,7 @@ export class ChainWriter {
   async seal(
     version: FeedVersion,
     intervalMs: number,
+    uptimeMs: number,
   ): Promise<{ header: SegmentHeader; bytes: Buffer }> {
     const { state } = this.cursor;
     const header = {
@@ -99,12 +117,23 @@ export class ChainWriter {
       intervalMs,
       state,
       flushes: this.#flushes.splice(0),
+      uptimeMs,
+      wallOffsets: [...this.#wallOffsets.add(state.wallOffsetMs)],
+      gaps: this.#gaps.splice(0),
     };
+    this.#intervalMs = intervalMs;
     const items = this.#items.finish();
     this.#items.reset();
     const { bytes, checksum } = await encodeSegment(header, items);
     this.#links = linksAfter(header, checksum);
     return { header, bytes };
+  }
+
+  #onStep(step: PointStep): void {
+    const gap = toPointGap(step, this.#intervalMs);
+    if (gap === null) return;
+    this.#gaps.push(gap);
+    this.#wallOffsets.add(gap.wallOffsetMs - gap.jumpMs).add(gap.wallOffsetMs);
   }
 
   #add(item: SegmentItem): void {

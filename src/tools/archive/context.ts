@@ -13,6 +13,8 @@ export interface ArchiverOptions {
   readonly fullEveryMs: number;
   /** How far back points are kept. */
   readonly retainMs: number;
+  /** The time between verifications of the current chain. */
+  readonly verifyEveryMs: number;
   readonly spoolDirectory: string;
   readonly spoolBytes: number;
   /** How long a start, a step of a full backup, or a stop may wait for the cluster or the destination. */

@@ -1,6 +1,7 @@
 /** The archiver's side of its lease. See docs/internals/archive.md#the-lease. */
 import { randomUUID } from 'node:crypto';
-import { ARCHIVE_LEASE_MS, type FeedVersion } from '../../api/archive.js';
+import { isDeepStrictEqual } from 'node:util';
+import { ARCHIVE_LEASE_MS, type FeedVersion, type RenewArchiveRequest } from '../../api/archive.js';
 import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
 import { type PeriodicTask, repeat, sleep } from '../../common/clock.js';
@@ -10,6 +11,9 @@ import { FailureReporter } from './events.js';
 const RENEW_MS = ARCHIVE_LEASE_MS / 3;
 /** How soon a new point is reported, and a failed call repeated. */
 const CHECK_MS = 500;
+
+/** What a renewal tells the cluster about the archive. */
+type Report = Pick<RenewArchiveRequest, 'lastPointAt' | 'damage' | 'isForked'>;
 
 const refusal = ({ message }: RkvError): RkvError =>
   new RkvError('CONFLICT', message, {
@@ -21,11 +25,15 @@ export class Lease {
   failure: unknown = null;
   /** The last restorable point, in Unix milliseconds. Each renewal reports it to the cluster. */
   lastPointAt: number | undefined;
+  /** Describes the archive's damage, or is empty. While it is unset, the cluster keeps the last report. */
+  damage: string | undefined;
+  /** Whether another copy of the cluster has written to the archive. Reported like `damage`. */
+  isForked: boolean | undefined;
   readonly #context: ArchiverContext;
   readonly #owner = randomUUID();
   readonly #failures: FailureReporter;
   #version: FeedVersion | undefined;
-  #renewed: { readonly at: number; readonly lastPointAt: number | undefined } | null = null;
+  #renewed: { readonly at: number; readonly report: Report } | null = null;
   #task: PeriodicTask | null = null;
   #renewal: Promise<unknown> = Promise.resolve();
 
@@ -46,7 +54,7 @@ export class Lease {
   /**
    * Takes the lease and keeps renewing it. Waits out the lease of an archiver that has crashed.
    *
-   * @param known - From the archive's last segment.
+   * @param known - From the archive's heartbeat.
    * @returns False if the signal came first.
    * @throws {RkvError} `CONFLICT` if another archiver is running.
    */
@@ -79,6 +87,12 @@ export class Lease {
     return this.#renew(false);
   }
 
+  /** Makes the cluster rename its feed, by claiming more renewals than it can have had. */
+  async endFeed(): Promise<void> {
+    await this.#renewal;
+    await this.#renew(false, { feed: this.version.feed, renewals: Number.MAX_SAFE_INTEGER });
+  }
+
   /** If this fails, the lease expires instead. */
   async release(): Promise<void> {
     this.#task?.stop();
@@ -97,28 +111,33 @@ export class Lease {
   }
 
   async #renewIfDue(): Promise<void> {
-    const { at, lastPointAt } = must(this.#renewed, 'an acquired lease');
-    if (this.#context.clock.monotonic() - at < RENEW_MS && lastPointAt === this.lastPointAt) return;
+    const { at, report } = must(this.#renewed, 'an acquired lease');
+    const hasNews = !isDeepStrictEqual(report, this.#report);
+    if (this.#context.clock.monotonic() - at < RENEW_MS && !hasNews) return;
     const error = await this.#renew(false).catch(toCurable);
     if (error === undefined) this.#failures.onSuccess();
     else if (error.code === 'CONFLICT') throw refusal(error);
     else this.#failures.onFailure(error.message);
   }
 
-  async #renew(release: boolean): Promise<undefined> {
+  get #report(): Report {
+    return { lastPointAt: this.lastPointAt, damage: this.damage, isForked: this.isForked };
+  }
+
+  async #renew(release: boolean, known = this.#version): Promise<undefined> {
     const { admin, archive, clock, options } = this.#context;
     const { clusterId } = archive.identity;
-    const { lastPointAt } = this;
+    const report = this.#report;
     const at = clock.monotonic();
     const request = {
       owner: this.#owner,
       clusterId,
-      known: this.#version,
-      lastPointAt,
+      known,
+      ...report,
       intervalMs: options.intervalMs,
       release,
     };
     this.#version = await admin.archive.renew(request, CALL_TIMEOUT_MS);
-    this.#renewed = { at, lastPointAt };
+    this.#renewed = { at, report };
   }
 }

@@ -2,7 +2,11 @@
 import { RkvError } from '../../api/errors.js';
 import { overlaps } from '../../kv/watch/selector.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
-import type { FlushPart, Point } from './segment.js';
+import { type ChainOutline, isPresent, readOutlines } from './chain-outline.js';
+import { lastPointClusterTime } from './chain-search.js';
+import { latestChain } from './find-latest.js';
+import { type Fork, findForks } from './forks.js';
+import type { FlushPart, Point, PointGap, SegmentHeader } from './segment.js';
 
 export interface ChainSummary extends ChainFiles {
   /** The range that appears to be restorable. Null if there is none. */
@@ -11,7 +15,12 @@ export interface ChainSummary extends ChainFiles {
     readonly last: Point;
     /** The highest number of keys at any mark. */
     readonly peakKeys: number;
+    readonly feed: string;
+    /** The cluster times of the first and the last point. */
+    readonly clusterTimes: readonly [number, number];
   } | null;
+  /** The jumps of the clocks and the stretches without points, in order. */
+  readonly gaps: readonly PointGap[];
   /** The earliest damage that the listing came across. */
   readonly problem: string | null;
 }
@@ -48,43 +57,67 @@ export function groupFlushes(parts: readonly FlushPart[]): Flush[] {
   });
 }
 
-async function summarize(archive: Archive, files: ChainFiles) {
+function toPoints(first: SegmentHeader | null, last: SegmentHeader): ChainSummary['points'] {
+  const { chain, startedAt, state, version } = last;
+  return {
+    first: { chain, index: 0, time: startedAt },
+    last: state.lastPoint,
+    peakKeys: state.peakKeys,
+    feed: version.feed,
+    clusterTimes: [startedAt - (first ?? last).state.wallOffsetMs, lastPointClusterTime(state)],
+  };
+}
+
+/** Follows the links from a chain's last segment to the earlier ones that have flushes or gaps. */
+async function summarize(archive: Archive, { files, first, tail }: ChainOutline) {
   const { chain, fullBytes, segments, firstMissing } = files;
-  if (fullBytes === null)
-    return { summary: { ...files, points: null, problem: missingFull(chain).message }, parts: [] };
-  let points: ChainSummary['points'] = null;
-  let problem: string | null = null;
-  let flushes: (readonly FlushPart[])[] = [];
-  for (let sequence = firstMissing ?? segments - 1; sequence >= 0; ) {
-    const segment = await archive.readSegment(chain, sequence).catch(toDamage);
+  const known = files.isMarkedDamaged ? await archive.readDamage(chain) : null;
+  let problem = fullBytes === null ? missingFull(chain).message : (known?.message ?? null);
+  const end = Math.min(firstMissing ?? segments - 1, (known?.goodSegments ?? Infinity) - 1);
+  /** Oldest first. */
+  let headers: SegmentHeader[] = [];
+  for (let sequence = fullBytes === null ? -1 : end; sequence >= 0; ) {
+    const segment =
+      sequence === tail?.header.sequence
+        ? tail
+        : await archive.readSegment(chain, sequence).catch(toDamage);
     if (segment instanceof RkvError) {
       // Nothing after the damage can be restored.
       problem = segment.message;
-      points = null;
-      flushes = [];
+      headers = [];
       sequence--;
       continue;
     }
-    const { startedAt, state, previousWithFlushes } = segment.header;
-    points ??= {
-      first: { chain, index: 0, time: startedAt },
-      last: state.lastPoint,
-      peakKeys: state.peakKeys,
-    };
-    flushes.push(segment.header.flushes);
-    sequence = previousWithFlushes ?? -1;
+    const { header } = segment;
+    headers.unshift(header);
+    sequence = Math.max(header.previousWithFlushes ?? -1, header.previousWithGaps ?? -1);
   }
-  return { summary: { ...files, points, problem }, parts: flushes.reverse().flat() };
+  const last = headers.at(-1);
+  const points = last === undefined ? null : toPoints(first, last);
+  return {
+    summary: { ...files, points, problem, gaps: headers.flatMap(({ gaps = [] }) => gaps) },
+    parts: headers.flatMap(({ flushes }) => flushes),
+  };
 }
 
-/** Returns the chains and the flushes, oldest first. Throws only if the destination fails. */
-export async function listArchive(
-  archive: Archive,
-): Promise<{ chains: ChainSummary[]; flushes: Flush[] }> {
+export interface ArchiveListing {
+  /** Oldest first, as are the flushes. */
+  readonly chains: ChainSummary[];
+  readonly flushes: Flush[];
+  readonly forks: readonly Fork[];
+  /** The last segment of the chain that has the latest point. */
+  readonly end: SegmentHeader | null;
+}
+
+/** Throws only if the destination fails. */
+export async function listArchive(archive: Archive): Promise<ArchiveListing> {
+  const outlines = (await readOutlines(archive)).filter(isPresent);
   const found = [];
-  for await (const files of archive.chains()) found.unshift(await summarize(archive, files));
+  for (const outline of outlines) found.unshift(await summarize(archive, outline));
   return {
     chains: found.map(({ summary }) => summary),
     flushes: groupFlushes(found.flatMap(({ parts }) => parts)),
+    forks: findForks(outlines),
+    end: latestChain(outlines)?.tail.header ?? null,
   };
 }

@@ -1,16 +1,36 @@
-/** Decides which chains to delete. See docs/guide/backup.md#retention. */
+/**
+ * Decides which chains to delete. See docs/guide/backup.md#retention.
+ *
+ * A chain must be old by two measures: the wall clocks, and the archive's uptime. The wall clocks alone
+ * would not do, and neither would cluster time. If a single node and its archiver boot with their clock
+ * a month ahead, both of those call every chain a month old. The uptime cannot jump.
+ */
 import { RkvError } from '../../api/errors.js';
 import { SHRINK_FACTOR } from '../backup/prune.js';
 import { type Archive, type ChainFiles, toDamage } from './archive.js';
-import { verifyChain } from './verify.js';
+import type { ChainOutline } from './chain-outline.js';
 
-/** What the readable objects of a chain show. Times are in Unix milliseconds. */
+export interface RetentionRules {
+  /** Counts back from the archive's last point. By the wall clocks, it counts from `now` if that is earlier. */
+  readonly retainMs: number;
+  /** Unix time in milliseconds. */
+  readonly now: number;
+  /** Verifies that a chain can replace older ones. Called at most once for each. */
+  isSound(files: ChainFiles): Promise<boolean>;
+}
+
+/** A moment by both measures, in milliseconds. */
+interface Moment {
+  /** Unix time. */
+  readonly time: number;
+  /** See `SegmentHeader.uptimeMs`. */
+  readonly uptimeMs: number;
+}
+
+/** What the readable objects of a chain show. */
 interface ChainExtent {
-  readonly startedAt: number;
-  readonly lastPointAt: number;
+  readonly end: Moment;
   readonly peakKeys: number;
-  /** False if the last segment is unreadable, so that the chain may have had later points. */
-  readonly hasEnd: boolean;
 }
 
 interface KeptChain extends ChainExtent {
@@ -19,36 +39,42 @@ interface KeptChain extends ChainExtent {
   isSound?: boolean;
 }
 
-const UNREADABLE: ChainExtent = { startedAt: Infinity, lastPointAt: 0, peakKeys: 0, hasEnd: false };
+const NEVER: Moment = { time: Infinity, uptimeMs: Infinity };
 
-async function readExtent(archive: Archive, files: ChainFiles): Promise<ChainExtent> {
-  const { chain, segments, firstMissing } = files;
-  let sequence = segments - 1;
-  while (sequence >= 0) {
-    const segment = await archive.readSegment(chain, sequence).catch(toDamage);
-    if (!(segment instanceof RkvError)) {
-      const { startedAt, state } = segment.header;
-      const hasEnd = sequence === segments - 1;
-      return { startedAt, lastPointAt: state.lastPoint.time, peakKeys: state.peakKeys, hasEnd };
-    }
-    // Nothing after a missing segment can be restored, and a damaged head can claim any number.
-    sequence = Math.min(sequence, firstMissing ?? sequence) - 1;
+const laterOf = (a: Moment, b: Moment): Moment => ({
+  time: Math.max(a.time, b.time),
+  uptimeMs: Math.max(a.uptimeMs, b.uptimeMs),
+});
+
+async function readExtent(archive: Archive, { files, tail }: ChainOutline): Promise<ChainExtent> {
+  if (tail !== null) {
+    const { state, uptimeMs = 0 } = tail.header;
+    return { end: { time: state.lastPoint.time, uptimeMs }, peakKeys: state.peakKeys };
   }
   // The full backup can still be restored as a file, so it may be the last copy of its keys.
-  const manifest = await archive.readManifest(chain).catch(toDamage);
-  if (manifest instanceof RkvError) return UNREADABLE;
-  const { createdAt, keys } = manifest;
-  return { startedAt: createdAt, lastPointAt: createdAt, peakKeys: keys, hasEnd: false };
+  const manifest = await archive.readManifest(files.chain).catch(toDamage);
+  if (manifest instanceof RkvError) return { end: { time: 0, uptimeMs: 0 }, peakKeys: 0 };
+  return { end: { time: manifest.createdAt, uptimeMs: 0 }, peakKeys: manifest.keys };
+}
+
+/**
+ * @param newest - The end of the newest chain that is kept.
+ * @param newerEnds - The ends of all newer chains.
+ */
+function isOld(end: Moment, newest: Moment, newerEnds: readonly Moment[], rules: RetentionRules) {
+  if (end.uptimeMs >= newest.uptimeMs - rules.retainMs) return false;
+  // A chain that ended while the clocks were years ahead would otherwise stay for years. It cannot
+  // really have ended after any chain that outlasted it.
+  const outlasting = newerEnds.filter(({ uptimeMs }) => uptimeMs >= end.uptimeMs);
+  const endedAt = Math.min(end.time, ...outlasting.map(({ time }) => time));
+  return endedAt < Math.min(rules.now, newest.time) - rules.retainMs;
 }
 
 /** Whether a newer chain is undamaged, and had at least half of these keys at some time. */
-async function hasReplacement(archive: Archive, newer: readonly KeptChain[], keys: number) {
+async function hasReplacement(newer: readonly KeptChain[], keys: number, rules: RetentionRules) {
   for (const chain of newer) {
     if (keys > SHRINK_FACTOR * chain.peakKeys) continue;
-    if (chain.isSound === undefined) {
-      const { damage, isIncomplete } = await verifyChain(archive, chain.files);
-      chain.isSound = damage === null && !isIncomplete;
-    }
+    chain.isSound ??= await rules.isSound(chain.files);
     if (chain.isSound) return true;
   }
   return false;
@@ -59,36 +85,35 @@ async function hasReplacement(archive: Archive, newer: readonly KeptChain[], key
  * replaces, and older ones whose full backup never finished.
  * A chain whose last segment is unreadable is taken to last at least until the next one starts.
  *
- * @param retainMs - Counts back from the archive's last point, or from `now` if that is earlier,
- *   so that one wrong clock deletes nothing.
- * @param now - Unix time in milliseconds.
+ * @param outlines - The chains to consider, newest first.
  * @returns Yields each chain's number after deleting it.
  */
 export async function* pruneChains(
   archive: Archive,
-  retainMs: number,
-  now: number,
+  outlines: readonly ChainOutline[],
+  rules: RetentionRules,
 ): AsyncGenerator<number, void> {
   const newer: KeptChain[] = [];
-  let nextStartedAt = Infinity;
-  const isObsolete = async (files: ChainFiles): Promise<boolean> => {
+  const newerEnds: Moment[] = [];
+  let nextStart = NEVER;
+  const isObsolete = async (outline: ChainOutline): Promise<boolean> => {
+    const { files, first, endDamage } = outline;
     if (files.isPruned) return true;
     if (!files.hadFull || files.segments === 0) return newer.length > 0;
-    const extent = await readExtent(archive, files);
-    const { startedAt, lastPointAt, peakKeys, hasEnd } = extent;
-    const endedAt = hasEnd ? lastPointAt : Math.max(lastPointAt, nextStartedAt);
-    if (files.fullBytes !== null && extent !== UNREADABLE) nextStartedAt = startedAt;
-    const cutoff = Math.min(now, newer[0]?.lastPointAt ?? -Infinity) - retainMs;
-    if (endedAt < cutoff) {
-      const keys = files.fullBytes === null ? 0 : peakKeys;
-      if (await hasReplacement(archive, newer, keys)) return true;
-    }
-    if (files.fullBytes !== null && hasEnd) newer.push({ files, ...extent });
+    const extent = await readExtent(archive, outline);
+    const end = endDamage === null ? extent.end : laterOf(extent.end, nextStart);
+    if (files.fullBytes !== null && first !== null)
+      nextStart = { time: first.startedAt, uptimeMs: first.uptimeMs ?? 0 };
+    const keys = files.fullBytes === null ? 0 : extent.peakKeys;
+    const isExpired = newer[0] !== undefined && isOld(end, newer[0].end, newerEnds, rules);
+    newerEnds.push(end);
+    if (isExpired && (await hasReplacement(newer, keys, rules))) return true;
+    if (files.fullBytes !== null && endDamage === null) newer.push({ files, ...extent });
     return false;
   };
-  for (const chain of (await archive.chainNumbers()).reverse()) {
-    if (!(await isObsolete(await archive.files(chain)))) continue;
-    await archive.removeChain(chain);
-    yield chain;
+  for (const outline of outlines) {
+    if (!(await isObsolete(outline))) continue;
+    await archive.removeChain(outline.files.chain);
+    yield outline.files.chain;
   }
 }

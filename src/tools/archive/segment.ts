@@ -18,6 +18,22 @@ export interface Point {
   readonly time: number;
 }
 
+/** Two consecutive points of a chain. */
+export interface PointStep {
+  readonly from: Point;
+  readonly to: Point;
+  /** The wall-clock offset at `to`. */
+  readonly wallOffsetMs: number;
+  /** How far the wall clocks jumped in between. Negative if they went back. */
+  readonly jumpMs: number;
+}
+
+/** A step over a jump of the wall clocks, or over a stretch without points, or both. */
+export interface PointGap extends PointStep {
+  /** Whether keys changed during a long time without points. */
+  readonly isStretch: boolean;
+}
+
 /** What one shard did for a FLUSHDB or FLUSHALL. */
 export interface FlushPart {
   /** See `BatchSummary.flushId`. */
@@ -63,6 +79,21 @@ export interface SegmentHeader {
   readonly flushes: readonly FlushPart[];
   /** The last earlier segment that has flushes, so that a listing need not read the others. */
   readonly previousWithFlushes: number | null;
+
+  // Segments written by 1.0.0-rc.5 lack the remaining fields.
+
+  /**
+   * The archive's uptime: how long its archivers have run in total, by their monotonic clocks. Each
+   * archiver continues from the highest value in the archive. It cannot jump, and does not outrun real
+   * time, so it orders segments and measures their age whatever the wall clocks do.
+   */
+  readonly uptimeMs?: number;
+  /** The distinct wall-clock offsets of the chain so far. A jump starts a new chain, so there are few. */
+  readonly wallOffsets?: readonly number[];
+  /** The gaps that end in this segment. */
+  readonly gaps?: readonly PointGap[];
+  /** The last earlier segment that has gaps. */
+  readonly previousWithGaps?: number | null;
 }
 
 /** A mark's manifest. It omits the users if they are those of the previous mark. */

@@ -14,6 +14,7 @@ type OnUploaded = (header: SegmentHeader) => void;
 export class Uploader {
   /** Set once no further segment can be uploaded. */
   failure: unknown = null;
+  hasUploaded = false;
   readonly #context: ArchiverContext;
   readonly #spool: Spool<OnUploaded>;
   readonly #uploadFailures: FailureReporter;
@@ -78,6 +79,7 @@ export class Uploader {
         throw new RkvError('CONFLICT', `another archiver is writing to ${archive.location}`);
       if (result === true) {
         this.#uploadFailures.onSuccess();
+        this.hasUploaded = true;
         item.label(header);
         return this.#spool.shift();
       }

@@ -2,9 +2,12 @@
 import { extraPointAgeMs } from '../../api/archive.js';
 import { RkvError } from '../../api/errors.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
+import { isPresent, readOutlines } from './chain-outline.js';
+import { lastPointClusterTime } from './chain-search.js';
+import { describeFork, findForks } from './forks.js';
 import { describePoint, formatPointId } from './point-id.js';
 import type { Point } from './segment.js';
-import { verifyChain } from './verify.js';
+import { describeDamage, verifyChain } from './verify.js';
 
 /** By default, an archiver uploads a segment every few seconds, even while the cluster is idle. */
 const MAX_ACTIVE_AGE_MS = 60_000;
@@ -12,6 +15,9 @@ const MAX_ACTIVE_AGE_MS = 60_000;
 interface PointRange {
   readonly first: Point;
   readonly last: Point;
+  /** The cluster times of these points, which keep their order if the wall clocks jump. */
+  readonly from: number;
+  readonly to: number;
 }
 
 export interface ArchiveVerdict {
@@ -23,10 +29,10 @@ export interface ArchiveVerdict {
 /** @param ranges - Ordered by their first points. */
 function isCovered(from: number, to: number, ranges: readonly PointRange[]): boolean {
   let reached = from;
-  for (const { first, last } of ranges) {
-    if (first.time > reached || last.time < reached) continue;
-    if (last.time >= to) return true;
-    reached = last.time;
+  for (const range of ranges) {
+    if (range.from > reached || range.to < reached) continue;
+    if (range.to >= to) return true;
+    reached = range.to;
   }
   return false;
 }
@@ -40,8 +46,9 @@ async function excuseMissingFull(
 ): Promise<string | null> {
   const last = await archive.readSegment(chain, segments - 1).catch(toDamage);
   if (last instanceof RkvError) return null;
-  const { startedAt, state, intervalMs } = last.header;
-  if (isCovered(startedAt, state.lastPoint.time, ranges)) return 'other chains cover its time';
+  const { startedAt, state, intervalMs, wallOffsets } = last.header;
+  const from = startedAt - (wallOffsets?.[0] ?? state.wallOffsetMs);
+  if (isCovered(from, lastPointClusterTime(state), ranges)) return 'other chains cover its time';
   const isActive = state.lastPoint.time + extraPointAgeMs(intervalMs) >= activeSince;
   return isActive ? 'the chain is still being written' : null;
 }
@@ -62,13 +69,17 @@ async function verifyChains(
     // The archiver has pruned the chain in the meantime.
     if (isPruned || segments === 0) continue;
     if (good !== null && !(start instanceof RkvError))
-      ranges.push({ first: start.header.state.lastPoint, last: good.lastPoint });
+      ranges.push({
+        first: start.header.state.lastPoint,
+        last: good.lastPoint,
+        from: lastPointClusterTime(start.header.state),
+        to: lastPointClusterTime(good),
+      });
     if (isIncomplete)
       warnings.push(
         `chain ${chain} starts during an online restore, so its first points may lack keys`,
       );
-    const effect = good ? `ends at ${describePoint(good.lastPoint)}` : 'cannot be restored';
-    if (damage !== null) problems.push(`${damage.message}, so chain ${chain} ${effect}`);
+    if (damage !== null) problems.push(describeDamage(chain, damage, good));
   }
   return { ranges, warnings, problems };
 }
@@ -86,10 +97,11 @@ export async function verifyArchive(
   now: number,
   onRead?: (bytes: number) => void,
 ): Promise<ArchiveVerdict> {
-  const chains: ChainFiles[] = [];
-  for await (const files of archive.chains()) chains.unshift(files);
+  const outlines = (await readOutlines(archive)).filter(isPresent);
+  const chains = outlines.map(({ files }) => files).reverse();
   const complete = chains.filter(({ fullBytes }) => fullBytes !== null);
   const { ranges, warnings, problems } = await verifyChains(archive, complete, onRead);
+  warnings.push(...findForks(outlines).map(describeFork));
   for (const files of chains.filter(({ fullBytes }) => fullBytes === null)) {
     const activeSince = files === chains.at(-1) ? now - MAX_ACTIVE_AGE_MS : Infinity;
     const excuse = await excuseMissingFull(archive, files, ranges, activeSince);
@@ -98,10 +110,7 @@ export async function verifyArchive(
     else warnings.push(`${message}, but ${excuse}`);
   }
   // Chains overlap, so a damaged one can end before its predecessor.
-  const last = ranges
-    .map(({ last }) => last)
-    .sort((a, b) => a.time - b.time)
-    .at(-1);
+  const last = [...ranges].sort((a, b) => a.to - b.to).at(-1)?.last;
   if (problems.length > 0) {
     const hint = last
       ? `the last good point is ${describePoint(last)}; to restore it, pass --at ${formatPointId(last)}`

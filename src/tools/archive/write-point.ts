@@ -7,7 +7,8 @@ import type { OrderedStore } from '../../storage/engine/ordered-store.js';
 import { hasRestoreCheckpoint, readChunks } from '../backup/backup.js';
 import type { Totals } from '../migrate/records.js';
 import type { Archive } from './archive.js';
-import { type FoundPoint, readChanges } from './find-point.js';
+import type { FoundPoint } from './chain-search.js';
+import { readChanges } from './find-point.js';
 import { Replayer } from './replayer.js';
 import { withScratchStore } from './scratch.js';
 

@@ -101,6 +101,8 @@ it.each([
   ['', {}],
   ['archiver-stopped', { owner: null }],
   ['archiver-stopped', { renewedAt: CLUSTER_NOW - 20_000 }],
+  ['archive-damaged', { damage: 'a segment is missing' }],
+  ['archive-forked', { isForked: true as const }],
   ['archive-behind', { lastPointAt: NOW - 360_000 }],
   ['', { lastPointAt: NOW - 800_000, intervalMs: 600_000 }],
   ['archive-behind', { lastPointAt: NOW - 900_000, intervalMs: 600_000 }],

@@ -6,7 +6,7 @@ import { Archive, type ChainFiles } from '../../../src/tools/archive/archive.js'
 import { Archiver } from '../../../src/tools/archive/archiver.js';
 import type { ArchiverOptions } from '../../../src/tools/archive/context.js';
 import type { ArchiverEvent } from '../../../src/tools/archive/events.js';
-import { findPoint } from '../../../src/tools/archive/find-point.js';
+import { findPoint, type PointTarget } from '../../../src/tools/archive/find-point.js';
 import { formatPointId } from '../../../src/tools/archive/point-id.js';
 import { readItems } from '../../../src/tools/archive/segment.js';
 import { MemoryDestination } from '../../tools/archive/memory-destination.js';
@@ -27,6 +27,7 @@ const OPTIONS: ArchiverOptions = {
   intervalMs: 1000,
   fullEveryMs: DAY_MS,
   retainMs: DAY_MS,
+  verifyEveryMs: DAY_MS,
   spoolDirectory: tmpdir(),
   spoolBytes: 1 << 30,
   timeoutMs: 15_000,
@@ -124,6 +125,12 @@ export class ArchiveHarness {
     return this.events.filter(({ event }) => event === kind).map(({ message }) => message);
   }
 
+  /** The kinds of the findings in `rkv status` that concern the archive. */
+  async findings(): Promise<string[]> {
+    const { findings = [] } = await this.scenario.administer((admin) => admin.status(1000), 1);
+    return findings.map(({ kind }) => kind).filter((kind) => kind.startsWith('archive'));
+  }
+
   /** The age of the last restorable point, as the cluster knows it. */
   get pointAgeMs(): number {
     const { process, lastPointAt } = this.archiver.client;
@@ -173,13 +180,26 @@ export class ArchiveHarness {
     return models;
   }
 
+  /** Returns the number in a key at the point that a restore would choose. Throws like `findPoint`. */
+  async restoredNumber(key: string, target: PointTarget): Promise<number> {
+    const point = await findPoint(this.archive, target);
+    let found = Number.NaN;
+    await this.#replay(point, (model, id) => {
+      if (id === formatPointId(point)) found = model.numbers([key])[0]!;
+    });
+    return found;
+  }
+
   /** Waits for the last transfers, and for the temporary keys to be purged. */
   async closeBank(): Promise<void> {
     this.isBankOpen = false;
     await this.scenario.advance(2500);
   }
 
-  async #replay({ chain, segments }: ChainFiles, check: PointCheck): Promise<ReplayModel> {
+  async #replay(
+    { chain, segments }: Pick<ChainFiles, 'chain' | 'segments'>,
+    check: PointCheck,
+  ): Promise<ReplayModel> {
     const model = new ReplayModel();
     await this.archive.readFull(chain, async (reader) => {
       for await (const chunk of reader.chunks()) model.load(chunk);

@@ -6,6 +6,7 @@ import { ChangeBuffer } from '../../../src/cluster/backup/change-buffer.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { findPoint } from '../../../src/tools/archive/find-point.js';
 import { listArchive } from '../../../src/tools/archive/listing.js';
+import { WATCH_MS } from '../../../src/tools/archive/location-claim.js';
 import { formatPointId } from '../../../src/tools/archive/point-id.js';
 import { ArchiveClient } from '../archive/client.js';
 import { ACCOUNTS, ArchiveHarness, checkTotal } from '../archive/harness.js';
@@ -445,6 +446,7 @@ describe('a gap is reported, and a new chain starts', () => {
       await s.execute(buildExec(TRANSFER));
       if (archiver === 'running') h.archiver.client.process.resume();
       else h.archiver = h.startArchiver();
+      await h.nextPoint(2 * WATCH_MS);
       await h.verify({ gaps: 1 });
     },
   );
@@ -463,6 +465,7 @@ describe('a gap is reported, and a new chain starts', () => {
     await s.start(3);
     for (let i = 0; i < 3; i++) await s.execute(buildExec(TRANSFER));
     h.archiver = h.startArchiver();
+    await h.nextPoint(2 * WATCH_MS);
     await h.verify({ gaps: 1 });
     expect(h.messages('gap')[0]).toContain('recovered');
   });

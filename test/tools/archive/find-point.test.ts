@@ -1,16 +1,15 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { RkvError } from '../../../src/api/errors.js';
 import { Archive } from '../../../src/tools/archive/archive.js';
-import {
-  findPoint,
-  type PointTarget,
-  withNearestPoint,
-} from '../../../src/tools/archive/find-point.js';
+import { findPoint, type PointTarget } from '../../../src/tools/archive/find-point.js';
+import { withNearestPoint } from '../../../src/tools/archive/nearest-point.js';
 import { formatPointId, parsePointId } from '../../../src/tools/archive/point-id.js';
 import {
   buildArchive,
   type ChainSpec,
   fullName,
+  HIGH,
+  jump,
   LOW,
   mark,
   segmentName,
@@ -39,9 +38,9 @@ async function find(archive: Archive, at?: number | string): Promise<string> {
       toTarget(at),
       thrown,
     )) as RkvError;
-    const nearest = /--at (\w+)/.exec(details.hint!)![1];
-    await findPoint(archive, toTarget(nearest));
-    return `${code}: ${message} -> ${nearest}`;
+    const offered = /(?<=--at )c\d+p\d+/.exec(details.hint!) ?? message.match(/c\d+p\d+/g)!;
+    for (const id of offered) await findPoint(archive, toTarget(id));
+    return `${code}: ${message} -> ${offered.join(' ')}`;
   }
 }
 
@@ -120,4 +119,114 @@ it('accepts a time until the next point of a long interval is overdue', async ()
   const { archive } = await buildArchive(CHAINS, 'one', 60_000);
   expect(await find(archive, 268)).toBe('c2p3');
   expect(await find(archive, 269)).toContain('after the end');
+});
+
+const findIn = async (chains: ChainSpec[], at?: number | string) =>
+  find((await buildArchive(chains)).archive, at);
+
+describe('after a jump of the wall clocks', () => {
+  /** They are off from 5020 to 5040, as far as the marks can tell. */
+  const brieflyOffBy = (offset: number, isOld = false): ChainSpec[] => [
+    [{ at: 5000, isOld }, [write(5001), write(5005), mark(5010)], [jump(5020, offset)]],
+    [{ at: 5020, offset, isOld }, [write(5025), mark(5030)], [jump(5040, 0)]],
+    [{ at: 5040, isOld }, [write(5045), mark(5050)]],
+  ];
+
+  it.each([-3000, 3000])('by %i s and back, every time keeps its point', async (offset) => {
+    for (const isOld of [false, true]) {
+      const { archive } = await buildArchive(brieflyOffBy(offset, isOld));
+      expect(await find(archive, 5003)).toBe('c1p1');
+      expect(await find(archive, 5046)).toBe('c3p1');
+      expect(await find(archive)).toBe('c3p2');
+      expect(await find(archive, 5026 + offset)).toBe('c2p1');
+      expect(await find(archive, 5026)).toMatch(/NOT_FOUND.*clocks have jumped.*-> c2p1$/);
+      expect(await find(archive, 5026 + offset / 2)).toMatch(/NOT_FOUND.*in a gap/);
+    }
+  });
+
+  it('a time that they showed twice is refused, with both points', async () => {
+    expect(await findIn(brieflyOffBy(-23), 5003)).toMatch(/CONFLICT.*ambiguous.*-> c1p1 c2p1$/);
+  });
+
+  it('there and back within one chain, the search goes on past the later times', async () => {
+    const chains: ChainSpec[] = [
+      [100, [jump(110, 3000)], [write(115), jump(120, 0)], [write(125), write(127), mark(130)]],
+    ];
+    expect(await findIn(chains, 126)).toBe('c1p4');
+  });
+
+  it('a write before the first mark after the jump is found by the new time', async () => {
+    const chains: ChainSpec[] = [[100, [write(103), write(106), jump(110, 3000)]]];
+    expect(await findIn(chains, 3104)).toBe('c1p1');
+  });
+
+  it('the latest point is the last one written, although it has the earliest time', async () => {
+    const chains: ChainSpec[] = [
+      [5000, [jump(5010, -3000)]],
+      [{ at: 5010, offset: -3000 }, [write(5011)]],
+    ];
+    expect(await findIn(chains)).toBe('c2p1');
+  });
+
+  it('that took cluster time along, the skipped time claims no later points', async () => {
+    const chains: ChainSpec[] = [
+      [100, [write(101), mark(110)], [mark(9000)]],
+      [9000, [jump(9010, -8880)]],
+      [{ at: 9010, offset: -8880 }, [mark(9020)], [write(9025), mark(9030)]],
+    ];
+    expect(await findIn(chains, 105)).toBe('c1p1');
+    expect(await findIn(chains, 146)).toBe('c3p2');
+    expect(await findIn(chains, 1000)).toMatch(/^NOT_FOUND/);
+  });
+
+  it('the hint after damage does not name a later point with an earlier time', async () => {
+    const { archive, truncate } = await buildArchive(brieflyOffBy(-3000));
+    truncate(segmentName(1, 1));
+    expect(await find(archive, 5003)).toMatch(/CORRUPT.*-> c1p0/);
+  });
+});
+
+describe('in a long stretch without points', () => {
+  const chains: ChainSpec[] = [
+    [0, [mark(10)], [write(200, HIGH)], [write(60, LOW)], [mark(300)], [mark(900)]],
+  ];
+
+  it.each([
+    ['soon after its start', 30, /^c1p1$/],
+    ['before its first change', 59, /^c1p1$/],
+    ['after a change', 61, /NOT_FOUND.*stretch without points, from c1p1 .* to c1p4 .*-> c1p1$/],
+    ['in which the cluster was idle', 800, /^c1p4$/],
+  ])('a time %s', async (_, at, expected) => {
+    expect(await findIn(chains, at)).toMatch(expected);
+  });
+});
+
+describe('if another feed has written a chain', () => {
+  const copy: ChainSpec = [{ at: 120, feed: 'copy' }, [write(125), mark(130)]];
+
+  it('after the end of the first, it succeeds that', async () => {
+    expect(await findIn([[100, [mark(110)]], copy])).toBe('c2p2');
+  });
+
+  it.each<[string, ChainSpec[], string]>([
+    ['its chain', [[100, [write(105), mark(110)], [mark(140)]], copy], 'c1p3'],
+    ['in a new chain', [[100, [write(105), mark(110)]], copy, [135, [mark(140)]]], 'c3p1'],
+  ])(
+    'and the first continues %s, only times before the fork are accepted',
+    async (_, chains, end) => {
+      expect(await findIn(chains, 106)).toBe('c1p1');
+      expect(await findIn(chains)).toMatch(new RegExp(`CONFLICT: two copies.*-> ${end} c2p2$`));
+      expect(await findIn(chains, 126)).toMatch(/CONFLICT: two copies.* c2p1$/);
+      expect(await findIn(chains, 140)).toMatch(new RegExp(`CONFLICT.*-> ${end} c2p2$`));
+    },
+  );
+
+  it('a fork is refused even if the clocks of the copy are far off', async () => {
+    const chains: ChainSpec[] = [
+      [100, [mark(110)], [mark(140)]],
+      [{ at: 120, offset: -100, feed: 'copy' }, [mark(130)]],
+    ];
+    expect(await findIn(chains)).toMatch(/^CONFLICT/);
+    expect(await findIn(chains, 25)).toMatch(/^CONFLICT/);
+  });
 });

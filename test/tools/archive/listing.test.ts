@@ -7,6 +7,7 @@ import {
   type ChainSpec,
   flush,
   HIGH,
+  jump,
   LOW,
   mark,
   segmentName,
@@ -34,11 +35,11 @@ it.each<[string, ChainSpec[], string[]]>([
   expect(flushes.map(({ before }) => formatPointId(before))).toEqual(expected);
 });
 
-it('reads only the last segment and those with flushes', async () => {
+it('reads only the first and last segment, and those with flushes', async () => {
   const { archive } = await buildArchive([[0, [mark(1)], [flush(2, 'a')], [mark(3)], [mark(4)]]]);
   const read = vi.spyOn(archive, 'readSegment');
   await listArchive(archive);
-  expect(read.mock.calls.map(([, sequence]) => sequence)).toEqual([4, 2]);
+  expect(read.mock.calls.map(([, sequence]) => sequence)).toEqual([0, 4, 2]);
 });
 
 it('ends a chain at a missing segment, and shows the gap', async () => {
@@ -62,4 +63,37 @@ it('also names the point before a burst of flushes, if writes came between them'
   const { archive } = await buildArchive([[0, [flush(1, 'a')], burst]]);
   const text = listingText(listingSummary(archive, await listArchive(archive)), 0);
   expect(text).toMatch(/undo the last flush: .* --at c1p6 .*\n.*undo the burst .* --at c1p2 /);
+});
+
+async function warningsOf(chains: ChainSpec[]): Promise<string[]> {
+  const { archive } = await buildArchive(chains);
+  const text = listingText(listingSummary(archive, await listArchive(archive)), 0);
+  return text.replaceAll(/1970-01-01T|\.000Z/g, '').match(/(?<=^warning: ).*/gm) ?? [];
+}
+
+it('shows the stretches without points in which keys changed', async () => {
+  expect(
+    await warningsOf([
+      [0, [write(5, LOW), mark(60)], [mark(600)], [write(605, LOW), mark(610)], [write(660, LOW)]],
+    ]),
+  ).toEqual([
+    'keys changed, but there are no points from 00:00:00 (c1p0) to 00:01:00 (c1p2)',
+    'keys changed, but there are no points from 00:10:10 (c1p5) to 00:11:00',
+  ]);
+});
+
+it('shows a jump of the clocks, which is no gap', async () => {
+  expect(
+    await warningsOf([
+      [3600, [jump(3610, -600)], [mark(3620)]],
+      [{ at: 3610, offset: -600 }, [mark(3620)]],
+    ]),
+  ).toEqual(["the cluster's clocks jumped back by 10m0s, from 01:00:00 (c1p0) to 00:50:10 (c1p1)"]);
+});
+
+it('names the chains of a fork', async () => {
+  const warnings = await warningsOf([[0, [mark(20)]], [{ at: 10, feed: 'copy' }], [20]]);
+  expect(warnings).toEqual([
+    expect.stringContaining('the first wrote chains 1, 3, and the second wrote chain 2'),
+  ]);
 });

@@ -8,6 +8,9 @@ export class MemoryDestination implements Destination {
   /** Runs before each write or deletion, which it can delay or fail. */
   beforeWrite: (name: string) => unknown = () => undefined;
 
+  /** Runs before each read of an object, which it can fail. If it returns bytes, they are read instead. */
+  beforeRead: (name: string) => Buffer | undefined = () => undefined;
+
   async create(name: string, data: Buffer): Promise<boolean> {
     await this.beforeWrite(name);
     if (this.objects.has(name)) return false;
@@ -28,11 +31,11 @@ export class MemoryDestination implements Destination {
   }
 
   async read(name: string): Promise<Buffer | null> {
-    return this.objects.get(name) ?? null;
+    return this.beforeRead(name) ?? this.objects.get(name) ?? null;
   }
 
   async *stream(name: string): AsyncIterable<Buffer> {
-    const data = this.objects.get(name);
+    const data = this.beforeRead(name) ?? this.objects.get(name);
     if (data === undefined) throw new RkvError('NOT_FOUND', `${name} does not exist`);
     yield data;
   }

@@ -38,6 +38,7 @@ const OPTIONS = {
   intervalMs: 10_000,
   fullEveryMs: Infinity,
   retainMs: Infinity,
+  verifyEveryMs: Infinity,
   spoolDirectory: tmpdir(),
   spoolBytes: 2 ** 26,
   timeoutMs: 60_000,

@@ -1,8 +1,10 @@
 import { expect, it } from 'vitest';
 import type { Archive } from '../../../src/tools/archive/archive.js';
+import { readOutlines } from '../../../src/tools/archive/chain-outline.js';
 import { listArchive } from '../../../src/tools/archive/listing.js';
-import { pruneChains } from '../../../src/tools/archive/retention.js';
-import { buildArchive, fullName, mark, segmentName } from './test-archive.js';
+import { pruneChains, type RetentionRules } from '../../../src/tools/archive/retention.js';
+import { verifyChain } from '../../../src/tools/archive/verify.js';
+import { buildArchive, type ChainSpec, fullName, jump, mark, segmentName } from './test-archive.js';
 
 /** Consecutive chains of 100 s, with these numbers of keys. */
 const withKeys = (...counts: number[]) =>
@@ -10,7 +12,12 @@ const withKeys = (...counts: number[]) =>
 
 /** Returns the chains that remain. */
 async function prune(archive: Archive, retainSeconds: number, nowSeconds = 1e6) {
-  for await (const _ of pruneChains(archive, 1000 * retainSeconds, 1000 * nowSeconds));
+  const rules: RetentionRules = {
+    retainMs: 1000 * retainSeconds,
+    now: 1000 * nowSeconds,
+    isSound: async (files) => (await verifyChain(archive, files)).damage === null,
+  };
+  for await (const _ of pruneChains(archive, await readOutlines(archive), rules));
   return archive.chainNumbers();
 }
 
@@ -76,4 +83,51 @@ it.each([
   ]);
   truncate(segmentName(1, 2));
   expect(await prune(archive, 50)).toEqual([1, 2]);
+});
+
+it.each<[string, ChainSpec[]]>([
+  [
+    'the wall clocks were briefly back',
+    [
+      [5000, [jump(5010, -4000)]],
+      [{ at: 5010, offset: -4000 }, [jump(5020, 0)]],
+      [5020, [mark(5030)]],
+    ],
+  ],
+  [
+    'the wall clocks are ahead',
+    [
+      [0, [mark(10)]],
+      [10, [jump(20, 4000)]],
+      [{ at: 20, offset: 4000 }, [mark(30)]],
+    ],
+  ],
+  [
+    'cluster time jumped ahead with them',
+    [
+      [0, [mark(10)]],
+      [10, [mark(20)]],
+      [{ at: 4020, uptime: (seconds) => seconds - 4000 }, [mark(4030)]],
+    ],
+  ],
+])('keeps recent chains although %s', async (_, chains) => {
+  expect(await prune((await buildArchive(chains)).archive, 100)).toEqual([1, 2, 3]);
+});
+
+it('deletes an old chain that ended while the clocks were far ahead', async () => {
+  const { archive } = await buildArchive([
+    [0, [jump(10, 1e9)]],
+    [20, [mark(100)]],
+    [100, [mark(300)]],
+  ]);
+  expect(await prune(archive, 100)).toEqual([3]);
+});
+
+it('keeps a chain without an uptime for a whole period of uptime', async () => {
+  const { archive } = await buildArchive([
+    [{ at: 0, isOld: true }, [mark(10)]],
+    [{ at: 1000, uptime: (seconds) => seconds - 1000 }, [mark(1050)]],
+  ]);
+  expect(await prune(archive, 60)).toEqual([1, 2]);
+  expect(await prune(archive, 40)).toEqual([2]);
 });

@@ -1,4 +1,5 @@
-/** Builds archives without a cluster. Times are in seconds. */
+/** Builds archives without a cluster. Times are in seconds of cluster time. */
+import { inflateSync } from 'node:zlib';
 import { writeBackup } from '../../../src/cluster/backup/backup-stream.js';
 import {
   type ChangeBatch,
@@ -8,6 +9,7 @@ import {
 import { systemClock } from '../../../src/common/clock.js';
 import { Archive } from '../../../src/tools/archive/archive.js';
 import { ChainWriter } from '../../../src/tools/archive/chain-writer.js';
+import { decodeSegment, encodeSegment } from '../../../src/tools/archive/segment.js';
 import { MemoryDestination } from './memory-destination.js';
 
 export const ALL = { first: 0, last: 255 };
@@ -16,11 +18,11 @@ export const HIGH = { first: 128, last: 255 };
 
 type Step = (writer: ChainWriter) => void;
 
-const manifestAt = (seconds: number, keys = 0) => ({
+const manifestAt = (seconds: number, keys = 0, offset = 0) => ({
   id: `backup-${seconds}`,
   clusterName: 'test',
-  createdAt: 1000 * seconds,
-  wallOffsetMs: 0,
+  createdAt: 1000 * (seconds + offset),
+  wallOffsetMs: 1000 * offset,
   revision: 0,
   keys,
   users: [],
@@ -29,7 +31,13 @@ const manifestAt = (seconds: number, keys = 0) => ({
 export const mark =
   (seconds: number, keys = 0): Step =>
   (writer) =>
-    writer.addMark(manifestAt(seconds, keys));
+    writer.addMark(manifestAt(seconds, keys, writer.cursor.state.wallOffsetMs / 1000));
+
+/** The first mark after a jump of the wall clocks. */
+export const jump =
+  (seconds: number, offset: number): Step =>
+  (writer) =>
+    writer.addMark(manifestAt(seconds, 0, offset));
 
 /** One batch, which ends at a point if its shard is the only one. */
 export const write =
@@ -49,8 +57,25 @@ export const segmentName = (chain: number, sequence: number) =>
   `chain-00000${chain}/000000000${sequence}.rkvs`;
 export const fullName = (chain: number) => `chain-00000${chain}/full.rkvb`;
 
-/** The time of the full backup, and the steps of each segment after the first. */
-export type ChainSpec = readonly [start: number, ...segments: Step[][]];
+interface ChainStart {
+  readonly at: number;
+  /** Of the wall clocks. */
+  readonly offset?: number;
+  readonly feed?: string;
+  /** Returns the archive's uptime at a cluster time. By default they are equal. */
+  readonly uptime?: (seconds: number) => number;
+  /** Leaves out the header fields that 1.0.0-rc.5 did not write. */
+  readonly isOld?: boolean;
+}
+
+/** The full backup or its time, and the steps of each segment after the first. */
+export type ChainSpec = readonly [start: number | ChainStart, ...segments: Step[][]];
+
+async function toOldSegment(bytes: Buffer, previous: string | null) {
+  const { header, body } = decodeSegment('segment', bytes);
+  const { uptimeMs: _, wallOffsets: __, gaps: ___, previousWithGaps: ____, ...old } = header;
+  return encodeSegment({ ...old, previous }, inflateSync(body));
+}
 
 export async function buildArchive(
   chains: readonly ChainSpec[],
@@ -61,8 +86,11 @@ export async function buildArchive(
   const archive = await Archive.openFor(destination, { clusterId, clusterName: 'test' });
   await archive.initialize();
   for (const [i, [start, ...segments]] of chains.entries()) {
+    const spec: ChainStart = typeof start === 'number' ? { at: start } : start;
+    const { at, offset, feed = 'feed', uptime = (seconds) => seconds } = spec;
+    let old: { bytes: Buffer; checksum: string } | undefined;
     const opened = {
-      manifest: manifestAt(start),
+      manifest: manifestAt(at, 0, offset),
       position: [{ ...ALL, revision: 0 }],
       nodes: [],
       pausedMs: 0,
@@ -70,8 +98,10 @@ export async function buildArchive(
     const writer = ChainWriter.start(clusterId, i + 1, opened);
     for (const steps of [[], ...segments]) {
       for (const step of steps) step(writer);
-      const { header, bytes } = await writer.seal({ feed: 'feed', renewals: 1 }, intervalMs);
-      await archive.writeSegment(header, bytes);
+      const uptimeMs = 1000 * uptime(writer.cursor.state.clusterTime / 1000);
+      const { header, bytes } = await writer.seal({ feed, renewals: 1 }, intervalMs, uptimeMs);
+      if (spec.isOld) old = await toOldSegment(bytes, old?.checksum ?? null);
+      await archive.writeSegment(header, old?.bytes ?? bytes);
     }
     const source = { open: async () => opened, read: async () => null, release: () => undefined };
     await archive.writeFull(i + 1, (output) =>

@@ -87,7 +87,13 @@ const status: Complete<ClusterStatus> = {
     restoring: 'b',
     nextNode: 5,
     lastBackupAt: 2 ** 41,
-    archive: { running: true, startedAt: 2 ** 40, lastPointAt: 2 ** 41, lastPointAgeMs: 0 },
+    archive: {
+      running: true,
+      startedAt: 2 ** 40,
+      lastPointAt: 2 ** 41,
+      lastPointAgeMs: 0,
+      damage: 'd',
+    },
   },
   meta: shard,
   nodes: [
@@ -255,6 +261,8 @@ const SAMPLES: {
       known: feedVersion,
       lastPointAt: 2 ** 41,
       intervalMs: 1,
+      damage: 'd',
+      isForked: true,
       release: true,
     },
     feedVersion,
