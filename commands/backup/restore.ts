@@ -212,7 +212,7 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
       const point = await SelectedPoint.find(archive, at ?? { kind: 'latest' });
       for (const warning of point.warnings) this.note(`warning: ${warning}`);
       if (output === undefined) await this.#checkCanRestore(await point.backupId());
-      this.note(`replaying the archive up to ${point.describe(at)}`);
+      this.note(`replaying the archive up to ${point.description}`);
       if (output !== undefined)
         return this.#reportSaved(await point.save(output, force, scratchDir));
       await point.withTemporaryFile(scratchDir, (backup) =>

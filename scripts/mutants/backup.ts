@@ -11,6 +11,11 @@ const archiveScenario = (test: string): TestDetector => ({
   test,
 });
 
+const integrityScenario = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/archive-integrity.test.ts',
+  test,
+});
+
 const NO_PAUSE = {
   file: 'src/raftstore/replica/write-queue.ts',
   find: 'this.evaluator.isPaused = true;',
@@ -93,5 +98,27 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: [archiveScenario('if all disks go back')],
+  },
+  {
+    name: 'archive: pruning trusts the wall clocks',
+    edits: [
+      {
+        file: 'src/tools/archive/retention.ts',
+        find: 'end.uptimeMs >= newest.uptimeMs - rules.retainMs',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [integrityScenario('neither hides nor deletes history')],
+  },
+  {
+    name: 'archive: a fresh copy of a node continues the chain',
+    edits: [
+      {
+        file: 'src/tools/archive/location-claim.ts',
+        find: 'renewals >= acquired.renewals',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [integrityScenario('is refused each time')],
   },
 ];

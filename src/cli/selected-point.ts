@@ -102,8 +102,8 @@ export class SelectedPoint {
   }
 
   /** Names the point, and for a requested time says how far back it is. */
-  describe(target: PointTarget | undefined): string {
-    const distanceMs = target?.kind === 'time' ? target.time - this.#point.time : 0;
+  get description(): string {
+    const { distanceMs = 0 } = this.#point;
     const distance =
       distanceMs < 1000 ? '' : `, ${formatDuration(distanceMs)} before the requested time`;
     return describePoint(this.#point) + distance;

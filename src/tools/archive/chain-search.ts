@@ -10,6 +10,8 @@ import { type ChainState, type Point, readItems, type SegmentItem } from './segm
 export interface FoundPoint extends Point {
   /** The number of the chain's segments that a restore must read. */
   readonly segments: number;
+  /** If a time was requested: how long before it the point is, not counting jumps of the clocks. */
+  readonly distanceMs?: number;
 }
 
 /** The last point that is wanted. Without a limit, it is the chain's last. */

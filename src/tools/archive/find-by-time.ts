@@ -157,7 +157,7 @@ async function checkNotInStretch(archive: Archive, found: Match, time: number): 
     'NOT_FOUND',
     `${iso(time)} is in a stretch without points, from ${describePoint(point)}${end}`,
     {
-      hint: `the point before it lacks the changes of the ${Math.round((time - point.time) / 1000)} s up to that time; to restore it anyway, pass --at ${formatPointId(point)}`,
+      hint: `the point before it lacks the changes of the ${Math.round((reading.clusterTime - found.clusterTime) / 1000)} s up to that time; to restore it anyway, pass --at ${formatPointId(point)}`,
     },
   );
 }
@@ -215,5 +215,5 @@ export async function findByTime(
       { hint: 'pass the ID of the right one to --at' },
     );
   await checkNotInStretch(archive, found, time);
-  return found.point;
+  return { ...found.point, distanceMs: found.reading.clusterTime - found.clusterTime };
 }

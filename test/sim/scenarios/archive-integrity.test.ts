@@ -137,38 +137,44 @@ describe("a copy of a node's volume", () => {
   }
   type Volume = ReturnType<ReturnType<ArchiveHarness['scenario']['node']>['snapshotDisk']>;
 
-  it.each([1000, 600_000])(
-    'is refused each time, and production continues, with an interval of %i ms',
-    async (intervalMs) => {
-      const { h, s } = await open({ intervalMs });
-      await write(h, 1);
-      const copy = s.node(1).snapshotDisk();
-      // The copy has to wait at least this long for the lease that it has inherited.
-      await s.advance((2 * ARCHIVE_LEASE_MS) / 3);
-      const { client } = h.archiver;
-      client.nodes = [];
-      await s.advance(1000);
-      const production = s.node(1).snapshotDisk();
-      const names = [...h.destination.objects.keys()];
-      await boot(h, copy);
-      await write(h, -1);
-      for (let attempt = 0; attempt < 3; attempt++) {
-        const refused = h.startArchiver({ intervalMs });
-        await s.advance(ARCHIVE_LEASE_MS);
-        await expect(refused.end()).rejects.toMatchObject({
-          code: 'CONFLICT',
-          message: expect.stringContaining('another copy'),
-        });
-      }
-      expect([...h.destination.objects.keys()]).toEqual(names);
-      await boot(h, production);
-      client.nodes = s.cluster.nodes;
-      client.gateway = 0;
-      await write(h, 2);
-      expect(await h.archiver.stop()).toMatchObject({ chain: 1 });
-      expect(await restored(h, LATEST)).toBe(2);
-    },
-  );
+  it.each([
+    { intervalMs: 1000, isFresh: false },
+    { intervalMs: 600_000, isFresh: false },
+    { intervalMs: 600_000, isFresh: true },
+  ])('is refused each time, and production continues: %j', async ({ intervalMs, isFresh }) => {
+    const { h, s } = await open({ intervalMs });
+    await write(h, 1);
+    const heartbeat = h.destination.objects.get('heartbeat');
+    const copy = s.node(1).snapshotDisk();
+    // The copy has to wait at least this long for the lease that it has inherited.
+    await s.advance((2 * ARCHIVE_LEASE_MS) / 3);
+    const { client } = h.archiver;
+    client.nodes = [];
+    await s.advance(1000);
+    const production = s.node(1).snapshotDisk();
+    const names = [...h.destination.objects.keys()];
+    await boot(h, copy);
+    await write(h, -1);
+    // The archiver of a fresh copy starts before production has shown that it is ahead.
+    let staleReads = isFresh ? 1 : 0;
+    h.destination.beforeRead = (name) =>
+      name === 'heartbeat' && staleReads-- > 0 ? heartbeat : undefined;
+    for (let attempt = 0; attempt < 3; attempt++) {
+      const refused = h.startArchiver({ intervalMs });
+      await s.advance(ARCHIVE_LEASE_MS);
+      await expect(refused.end()).rejects.toMatchObject({
+        code: 'CONFLICT',
+        message: expect.stringContaining('another copy'),
+      });
+    }
+    expect([...h.destination.objects.keys()]).toEqual(names);
+    await boot(h, production);
+    client.nodes = s.cluster.nodes;
+    client.gateway = 0;
+    await write(h, 2);
+    expect(await h.archiver.stop()).toMatchObject({ chain: 1 });
+    expect(await restored(h, LATEST)).toBe(2);
+  });
 
   it('that finds the archive unused cannot lock production out, and restores refuse the fork', async () => {
     const { h, s } = await open();

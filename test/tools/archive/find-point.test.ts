@@ -157,7 +157,8 @@ describe('after a jump of the wall clocks', () => {
 
   it('a write before the first mark after the jump is found by the new time', async () => {
     const chains: ChainSpec[] = [[100, [write(103), write(106), jump(110, 3000)]]];
-    expect(await findIn(chains, 3104)).toBe('c1p1');
+    const { archive } = await buildArchive(chains);
+    expect(await findPoint(archive, toTarget(3104))).toMatchObject({ index: 1, distanceMs: 1000 });
   });
 
   it('the latest point is the last one written, although it has the earliest time', async () => {
