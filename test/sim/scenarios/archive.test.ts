@@ -456,6 +456,8 @@ describe('a gap is reported, and a new chain starts', () => {
     await s.makeLeader(1);
     await h.closeBank();
     await s.set('saved', 'write');
+    // A follower records a change only once it has learned of the commit.
+    await s.converge();
     await stopNode(s, 3);
     expect(savedBuffers(s, 3)).toHaveLength(1);
     await s.set('lost', 'write');
