@@ -24,10 +24,12 @@ import {
   type OrderedStore,
   StoreFailed,
   StoreOpenFailed,
+  type StoreRange,
   storeErrorCode,
   storeErrorText,
 } from './ordered-store.js';
 import { ReadMeter } from './read-meter.js';
+import { splitRange } from './split-range.js';
 
 export interface LevelStoreOptions {
   /** Bytes of uncompressed blocks kept in memory. */
@@ -84,11 +86,13 @@ const TABLE_BYTES = 8 * MIB;
  */
 const TABLES_PER_COMPACTION = 25;
 /**
- * When a disk of less than this size is full, the node keeps only 96 MiB for a compaction (see
- * `diskLimits`). Its tables are smaller, so that 25 of them fit.
+ * A small disk gets smaller tables, so that a compaction takes at most two thirds of the working space
+ * that is left when the disk is full (see `diskLimits`).
  */
-const SMALL_DISK_BYTES = 10 * 1024 * MIB;
-const SMALL_DISK_TABLE_BYTES = 3.75 * MIB;
+const TABLES_PER_DISK = 2000;
+const SMALL_DISK_TABLE_BYTES = 2 * MIB;
+/** The share of the free space that one manual compaction may cover. It also rewrites adjacent tables. */
+const FREE_SHARE_PER_PIECE = 1 / 4;
 
 interface ClassicLevel extends LevelDatabase {
   readonly status: string;
@@ -135,13 +139,23 @@ export async function openLevelStore(
   let readError: StoreFailed | null = null;
   // LevelDB runs one compaction at a time, and each waiting call would block a thread.
   const compactions = createReadSlots(1);
+  const size = ({ gte, lt }: StoreRange): Promise<number> => db.approximateSize(gte, lt);
+  /**
+   * A manual compaction escapes LevelDB's size limit. If two small tables lie at opposite ends of the
+   * range, it rewrites everything between them at once. So the range is cut into pieces that fit.
+   */
+  async function compact(range: StoreRange): Promise<void> {
+    const maxBytes = Math.max(TABLE_BYTES, (await config.freeBytes(dir)) * FREE_SHARE_PER_PIECE);
+    for (const { gte, lt } of await splitRange(range, maxBytes, size))
+      await db.compactRange(gte, lt);
+  }
   const reads = new ReadMeter();
   const store = wrapLevelDatabase(
     withIteratorSnapshots(db, isPatched),
     createReadSlots(config.readSlots),
     {
-      size: ({ gte, lt }) => db.approximateSize(gte, lt),
-      compact: ({ gte, lt }) => compactions.run(() => db.compactRange(gte, lt)),
+      size,
+      compact: (range) => compactions.run(() => compact(range)),
       makeDurable: createMemtableFlusher(dir, db),
       ...(!isPatched && { onGarbage: createGarbageCounter() }),
       onReadError(error) {
@@ -219,7 +233,7 @@ function createGarbageCounter(): (bytes: number) => void {
 async function openDatabase(dir: string, config: LevelStoreOptions) {
   const freeBytes = await config.freeBytes(dir);
   const fittingBytes = Math.max(MIB, Math.floor(freeBytes / (2 * TABLES_PER_COMPACTION)));
-  const tableBytes = freeBytes < SMALL_DISK_BYTES ? SMALL_DISK_TABLE_BYTES : TABLE_BYTES;
+  const tableBytes = Math.max(SMALL_DISK_TABLE_BYTES, Math.floor(freeBytes / TABLES_PER_DISK));
   const names = await readdir(dir).catch((error: unknown): string[] => {
     if (storeErrorCode(error) === 'ENOENT') return [];
     throw error;
@@ -240,7 +254,7 @@ async function openDatabase(dir: string, config: LevelStoreOptions) {
     ...(isPatched ? { ...PATCHED_OPTIONS, tableCacheSize: config.tableIndexBytes } : STOCK_OPTIONS),
     ...(names.includes(NO_COMPACTION_MARKER) && { compactTables: false }),
     compression: isPatched && isMarkedCompressed(dir),
-    maxFileSize: Math.min(tableBytes, fittingBytes),
+    maxFileSize: Math.min(TABLE_BYTES, tableBytes, fittingBytes),
     // A lookup scans linearly from a restart point. The default of 16 can span an entire block.
     blockRestartInterval: 2,
   }) as unknown as ClassicLevel;
