@@ -151,6 +151,8 @@ export type Operation =
       readonly kind: 'stage';
       readonly id: string;
       readonly leaseMs: number;
+      /** Whether a leader refuses the chunks when it has no spare disk space. Removals are never refused. */
+      readonly needsSpace?: true | undefined;
       readonly items: readonly StageItem[];
     }
   /** Replaces the items' grant by an intent. */

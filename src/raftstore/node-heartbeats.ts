@@ -15,7 +15,7 @@ import type { LeaderCache } from './leader-cache.js';
 import { LinkOutages } from './link-outages.js';
 import { NodeQuorums } from './node-quorums.js';
 import type { Replica } from './replica/replica.js';
-import type { ReplicaContext } from './replica/types.js';
+import type { FollowerSpace, ReplicaContext } from './replica/types.js';
 
 /** The list of led groups is resent this often, in case a heartbeat was lost. */
 const LEADERSHIP_RESEND_HEARTBEATS = 10;
@@ -36,8 +36,8 @@ export class NodeHeartbeats {
   readonly #lastSeenAt = new Map<NodeId, number>();
   readonly #ineligible = new Set<NodeId>();
   readonly #slow = new Set<NodeId>();
-  /** Of the peers that are low on disk space. A node that goes down keeps its last value. */
-  readonly #spareDiskBytes = new Map<NodeId, number>();
+  /** A node that goes down keeps its last value. */
+  readonly #diskSpace = new Map<NodeId, FollowerSpace>();
   #cordoned = NO_NODES;
   readonly #behindGroups = new Map<NodeId, NodeHeartbeat['behindGroups']>();
   /** For nodes that are down, the time at which they were last seen. */
@@ -196,13 +196,13 @@ export class NodeHeartbeats {
     return this.#context.health.isEligible && this.quorumAlive;
   }
 
-  /** The `NodeState.spareDiskBytes` of a peer that last reported low disk space. Otherwise infinite. */
-  spareDiskBytes(peer: NodeId): number {
-    return this.#spareDiskBytes.get(peer) ?? Infinity;
+  /** The disk space that a peer last reported. Unlimited if it has reported none. */
+  diskSpace(peer: NodeId): FollowerSpace {
+    return this.#diskSpace.get(peer) ?? { isLow: false, spareBytes: Infinity };
   }
 
   get isAnyPeerLow(): boolean {
-    return this.#peers.some((peer) => this.#spareDiskBytes.has(peer));
+    return this.#peers.some((peer) => this.#diskSpace.get(peer)?.isLow);
   }
 
   /** `Replica.isBehind` of a peer's replica, as of that peer's last heartbeat. */
@@ -299,8 +299,8 @@ export class NodeHeartbeats {
     else this.#ineligible.delete(from);
     if (heartbeat.slow) this.#slow.add(from);
     else this.#slow.delete(from);
-    if (heartbeat.spareDiskBytes === undefined) this.#spareDiskBytes.delete(from);
-    else this.#spareDiskBytes.set(from, heartbeat.spareDiskBytes);
+    const { diskLow = false, spareDiskBytes = Infinity } = heartbeat;
+    this.#diskSpace.set(from, { isLow: diskLow, spareBytes: spareDiskBytes });
     this.#behindGroups.set(from, heartbeat.behindGroups);
     const { clusterClock } = this.#context;
     clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
@@ -396,7 +396,8 @@ export class NodeHeartbeats {
       ledGroups: includeLeadership ? this.#ledGroups() : null,
       ...(this.#isEligible ? {} : { ineligible: true as const }),
       ...(this.isSlow(this.#context.node) ? { slow: true as const } : {}),
-      ...(health.diskSpaceLow ? { spareDiskBytes: store.spareDiskBytes } : {}),
+      ...(health.diskSpaceLow ? { diskLow: true as const } : {}),
+      spareDiskBytes: store.spareDiskBytes,
     };
     for (const peer of peers) this.#context.transport.heartbeat(peer, heartbeat);
     this.#context.transport.flush();

@@ -230,7 +230,7 @@ export class RaftStore {
     this.mergeApplier.onTick();
     this.snapshots.onTick();
     this.catchUp.onTick(now);
-    this.#shardSpace.onTick();
+    this.#shardSpace.onTick(now);
     this.#electionLog.onTick(now);
     this.#promises.prune(this.replicas);
   }

@@ -9,6 +9,8 @@
  *    some log (see `CatchUp`), and refuses the writes that need space. Deletes continue.
  */
 
+import { must } from '../common/assert.js';
+import type { MonoMs } from '../common/time.js';
 import type { RaftStoreContext } from './context.js';
 import type { Replica } from './replica/replica.js';
 import type { FollowerSpace } from './replica/types.js';
@@ -17,19 +19,25 @@ import type { FollowerSpace } from './replica/types.js';
 const MAX_LAG_WINDOWS = 1.5;
 /** Enough for a restart. The shard does not wait for a follower that has been silent for longer. */
 const MAX_SILENT_MS = 30_000;
+/** While no peer is low, the space only limits long commands, so it need not be fresh. */
+const IDLE_INTERVAL_MS = 1000;
+
+const UNLIMITED: FollowerSpace = { isLow: false, spareBytes: Infinity };
+/** A subtraction would give NaN for two infinite values. */
+const descending = (a: number, b: number): number => Number(b > a) - Number(a > b);
 
 export class ShardSpace {
   readonly #context: RaftStoreContext;
-  #wasAnyPeerLow = false;
+  #nextUpdateAt = 0;
 
   constructor(context: RaftStoreContext) {
     this.#context = context;
   }
 
-  onTick(): void {
-    const { heartbeats, replicas, limits } = this.#context;
-    if (!heartbeats.isAnyPeerLow && !this.#wasAnyPeerLow) return;
-    this.#wasAnyPeerLow = heartbeats.isAnyPeerLow;
+  onTick(now: MonoMs): void {
+    const { heartbeats, health, replicas, limits } = this.#context;
+    if (!heartbeats.isAnyPeerLow && now < this.#nextUpdateAt) return;
+    this.#nextUpdateAt = heartbeats.isAnyPeerLow ? now : now + IDLE_INTERVAL_MS;
     const led = [...replicas.values()].filter(({ isLeader, stopped }) => isLeader && !stopped);
     const lags = new Map(led.map((replica) => [replica, this.#lowFollowerLagBytes(replica)]));
     // The groups share the WAL, and with it the limit on retained log.
@@ -37,35 +45,41 @@ export class ShardSpace {
     const isLagging = totalLagBytes > MAX_LAG_WINDOWS * limits.maxInflightBytes;
     for (const replica of replicas.values()) replica.followerSpace = null;
     for (const [replica, lagBytes] of lags) {
-      const space = this.#majoritySpace(replica);
-      const mustWait = isLagging && lagBytes > 0 && (space !== null || this.#isLow);
-      replica.followerSpace = mustWait ? { isLow: space !== null, spareBytes: 0 } : space;
+      const space = this.#quorumSpace(replica);
+      const mustWait = isLagging && lagBytes > 0 && (space.isLow || health.diskSpaceLow);
+      replica.followerSpace = mustWait ? { ...space, spareBytes: 0 } : space;
     }
   }
 
-  get #isLow(): boolean {
-    return this.#context.health.diskSpaceLow;
-  }
-
-  /** Returns null if the leader and the followers that have enough space are a majority. */
-  #majoritySpace({ descriptor }: Replica): FollowerSpace | null {
-    const { heartbeats } = this.#context;
-    const spareBytes = descriptor.members
-      .filter(({ role }) => role === 'voter')
-      .map(({ node }) => heartbeats.spareDiskBytes(node))
-      .sort((a, b) => (a === b ? 0 : b - a));
-    const ofMajority = spareBytes[Math.floor(spareBytes.length / 2)] ?? Infinity;
-    return ofMajority === Infinity ? null : { isLow: true, spareBytes: ofMajority };
+  /**
+   * The space of the roomiest followers that make a quorum with the leader. A follower that is down does
+   * not count. For example, if one of two followers is down, every write must fit on the other.
+   */
+  #quorumSpace({ descriptor }: Replica): FollowerSpace {
+    const { heartbeats, node: self } = this.#context;
+    const voters = descriptor.members.filter(({ role }) => role === 'voter');
+    const quorumFollowers = Math.floor(voters.length / 2);
+    const followers = voters
+      .filter(({ node }) => node !== self && heartbeats.isAlive(node))
+      .map(({ node }) => heartbeats.diskSpace(node));
+    // A leader without a quorum commits nothing, whatever it accepts.
+    if (quorumFollowers === 0 || followers.length < quorumFollowers) return UNLIMITED;
+    const spareBytes = followers.map((each) => each.spareBytes).sort(descending);
+    return {
+      isLow: followers.filter(({ isLow }) => !isLow).length < quorumFollowers,
+      spareBytes: must(spareBytes[quorumFollowers - 1], 'a follower'),
+    };
   }
 
   /** The most log that a follower with low disk space lacks, among those that can still get it. */
   #lowFollowerLagBytes(replica: Replica): number {
     const { heartbeats } = this.#context;
+    if (!heartbeats.isAnyPeerLow) return 0;
     const { progress, commit, lastCompacted } = replica.view();
     let lagBytes = 0;
     for (const { replica: follower, match } of progress) {
       const node = replica.nodeForReplica(follower);
-      if (node === null || heartbeats.spareDiskBytes(node) === Infinity) continue;
+      if (node === null || !heartbeats.diskSpace(node).isLow) continue;
       if (match < lastCompacted.index || heartbeats.silentMs(node) > MAX_SILENT_MS) continue;
       if (match < commit) lagBytes = Math.max(lagBytes, replica.raft.logBytes(match, commit));
     }

@@ -70,8 +70,8 @@ const MIN_AUTO_RESERVE_BYTES = 256 * MIB;
 const AUTO_RESERVE_SHARE = 1 / 20;
 /** The working space grows with the store in these steps. Two memtables take as much. */
 const WORKING_STEP_BYTES = 16 * MIB;
-/** LevelDB's largest compaction reads 25 tables of 8 MiB. A usual one reads up to 11. */
-const MAX_WORKING_BYTES = 200 * MIB;
+/** LevelDB's largest compaction reads 25 tables of 8 MiB. The rest is for the writes in the meantime. */
+const MAX_WORKING_BYTES = 300 * MIB;
 /** The reserve must also hold the garbage of rewritten values. */
 const MAX_WORKING_SHARE = 3 / 8;
 

@@ -28,6 +28,7 @@ function setup(nodes: number) {
     scheduler: { wake: () => undefined },
     leaders: { get: () => nodeId(1), update: () => undefined, invalidateNode: () => undefined },
     clusterClock,
+    store: { spareDiskBytes: Infinity },
     health,
   };
   const limits = { heartbeatMs: HEARTBEAT_MS, electionMs: ELECTION_MS };

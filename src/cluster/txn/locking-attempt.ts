@@ -158,6 +158,8 @@ export class LockingAttempt extends Attempt {
   readonly #requestedBuckets = new Set<number>();
   /** The disk space of the locked buckets' leaders, if they have reported it. Null if none has. */
   #diskSpace: Map<number, NonNullable<LockAnswer['disk']>> | null = null;
+  /** Set by `checkGrowth` if the writes need disk space. */
+  #needsSpace = false;
   readonly #ranges = new LockedRanges();
   /** Null until the attempt has locked the keys that were known in advance. */
   #initialKeysLockedAt: MonoMs | null = null;
@@ -444,7 +446,8 @@ export class LockingAttempt extends Attempt {
       sequence: this.#nextChunkSequence++,
       token: this.grantToken(chunk.bucket),
     }));
-    await this.send({ kind: 'stage', id, leaseMs: this.txn.leaseMs, items }, (answer, staged) => {
+    const [leaseMs, needsSpace] = [this.txn.leaseMs, this.#needsSpace || undefined];
+    await this.send({ kind: 'stage', id, leaseMs, needsSpace, items }, (answer, staged) => {
       if (answer === null) return void this.fail(CONFLICT);
       for (const { bucket } of staged) this.time.onLogTime(bucket, answer.logTime);
       this.#loggedChunks += staged.length;
@@ -497,6 +500,7 @@ export class LockingAttempt extends Attempt {
     const low = growth.filter((each) => diskOf(each).isLow);
     // The shards may all be on the same nodes, so each one must have room for all the writes.
     const neededBytes = neededDiskBytes(growth);
+    this.#needsSpace = neededBytes > 0;
     const spareBytes = Math.min(...growth.map((each) => diskOf(each).spareBytes));
     if (this.#isJudgedByWrites && isNetGrowth(low)) {
       const { bucket } = must(low[0], 'a written bucket');

@@ -442,6 +442,8 @@ export class Evaluator {
         return needsLog ? this.#acceptEffects(source, planned, answer) : answer;
       }
       case 'stage':
+        // Each long command has checked that it fits, but several may have counted on the same space.
+        if (operation.needsSpace && source.spareDiskBytes === 0) return DISK_FULL;
         return this.#acceptEffects(source, participant.stage(operation));
       case 'prepare': {
         const planned = participant.prepare(operation, (reply) =>

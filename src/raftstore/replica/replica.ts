@@ -143,7 +143,7 @@ export class Replica implements ReplicaHandle {
     this.#applyLag = new ApplyLag(context.limits.electionMs / context.limits.tickMs / 2);
   }
 
-  /** Whether this node, or a majority of the shard's voters, is below the disk reserve. */
+  /** Whether this node, or a follower that the shard needs for a quorum, is below the disk reserve. */
   get isDiskLow(): boolean {
     return this.#context.health.diskSpaceLow || this.followerSpace?.isLow === true;
   }
@@ -151,7 +151,7 @@ export class Replica implements ReplicaHandle {
   /** Refuses a write for lack of disk space. Without a message, the router names the leader's node. */
   diskFullRefusal(): ShardResult {
     if (this.#context.health.diskSpaceLow) return { kind: 'refused', code: 'FULL' };
-    const message = `most replicas of shard ${this.group} are below their disk reserve`;
+    const message = `too few replicas of shard ${this.group} are up and have enough free disk space`;
     return { kind: 'refused', code: 'FULL', message };
   }
 

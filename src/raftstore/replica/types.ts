@@ -95,9 +95,9 @@ export interface ReplicaContext extends RaftStoreOptions {
   readonly observer: ReplicaObserver;
 }
 
-/** The disk space of a shard's followers, when it limits the shard's writes. */
+/** The disk space of a follower, or of the followers that a shard needs for a quorum. */
 export interface FollowerSpace {
-  /** Whether a majority of the voters is below the reserve. */
+  /** Whether it is below the reserve. */
   readonly isLow: boolean;
   /** The disk space that a write may take, in bytes. */
   readonly spareBytes: number;

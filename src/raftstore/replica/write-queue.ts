@@ -511,8 +511,8 @@ export class WriteQueue {
     this.#timeOutEvaluated(now);
     // Raft does not signal that a leadership transfer was abandoned.
     if (this.#unproposed.length > 0) this.#replica.wake();
-    // Nor does the store signal that it admits writes again.
-    if (this.#waiting.length > 0 && this.#replica.isDiskLow) this.#replica.wake();
+    // Nor does the store signal that it admits writes again. `CatchUp` wakes a shard that it throttles.
+    if (this.#waiting.length > 0 && this.#replica.throttle === null) this.#replica.wake();
     const clusterNow = this.#context.clusterClock.now();
     // These writes will be answered `busy` or time out. Reserve their place for the retry.
     for (const parked of this.#parked)

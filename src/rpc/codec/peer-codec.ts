@@ -160,6 +160,7 @@ function heartbeatFrom(wire: rkv.peer.NodeHeartbeat): NodeHeartbeat {
     clusterMs,
     ...(wire.ineligible ? { ineligible: true as const } : {}),
     ...(wire.slow ? { slow: true as const } : {}),
+    ...(wire.diskLow ? { diskLow: true as const } : {}),
     ...(typeof wire.spareDiskBytes === 'number' ? { spareDiskBytes: wire.spareDiskBytes } : {}),
     ...(wire.behindGroups.length > 0 ? { behindGroups: wire.behindGroups.map(groupId) } : {}),
     ledGroups:

@@ -25,7 +25,9 @@ export interface NodeHeartbeat {
   readonly ineligible?: true;
   /** The sender is much slower than its peers, so it leads only as a last resort. */
   readonly slow?: true;
-  /** Set if the sender is below its disk reserve: the space that writes may still take on it. */
+  /** The sender is below its disk reserve. */
+  readonly diskLow?: true;
+  /** The disk space that writes may take on the sender. Default: unlimited. */
   readonly spareDiskBytes?: number;
   /** The groups whose replica on the sender is behind in applying its log. Absent if there are none. */
   readonly behindGroups?: GroupId[];

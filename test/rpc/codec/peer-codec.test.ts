@@ -156,7 +156,7 @@ describe('validation', () => {
     const nodeHeartbeat = { node: nodeId(2), wallMs: 1, clusterMs: 2, ledGroups: null };
     for (const sent of [
       nodeHeartbeat,
-      { ...nodeHeartbeat, ineligible: true, slow: true } as const,
+      { ...nodeHeartbeat, ineligible: true, slow: true, diskLow: true, spareDiskBytes: 0 } as const,
     ]) {
       const frame = { messages: [], heartbeat: sent, offers: [] };
       expect(decodeControl(encodeControl(frame))).toEqual({ kind: 'frame', frame });

@@ -175,16 +175,33 @@ describe.each([1, 4])('without spare space, with %i shards', (shards) => {
   });
 });
 
-it('refuses a long command that does not fit, even above the reserve', async () => {
-  const small = { balanceMs: 0, shards: 4, diskReserveBytes: 256 * 1024 };
-  const scenario = await Scenario.open({ options: small });
+describe('a long command above the reserve', () => {
+  const small = { balanceMs: 0, diskReserveBytes: 256 * 1024 };
   const write = (bytes: number) =>
     script(`redis.call('set', 'a', string.rep('x', ${bytes})) ${LONG_LOOP}`);
-  await scenario.advance(3000);
-  for (const { disk } of scenario.cluster.nodes) disk.faults.freeBytes = 512 * 1024;
-  await scenario.advance(2000);
-  expect(await outcome(scenario, write(300_000))).toBe('FULL');
-  expect(await outcome(scenario, write(100_000))).toBe('ran');
+
+  it.each(['leader', 'followers'])('is refused if it does not fit on the %s', async (where) => {
+    const scenario = await Scenario.open({ options: small });
+    await scenario.advance(3000);
+    for (const node of scenario.cluster.nodes)
+      if ((node === scenario.leader(1)) === (where === 'leader'))
+        node.disk.faults.freeBytes = 512 * 1024;
+    await scenario.advance(3000);
+    expect(await outcome(scenario, write(300_000))).toBe('FULL');
+    expect(await outcome(scenario, write(100_000))).toBe('ran');
+  });
+
+  it('is refused, and releases its keys, if the space is gone when it stages', async () => {
+    const scenario = await Scenario.open({ nodes: 1, options: small });
+    const node = scenario.node(1);
+    node.workerDelayMs = () => 1500;
+    const attempt = scenario.send(write(100_000));
+    // By now the command has its lock, and has been told that there is space.
+    await scenario.advance(500);
+    node.disk.faults.freeBytes = 110 * 1024;
+    await expect(scenario.awaitReply(attempt)).rejects.toThrow('below the reserve');
+    expect(await scenario.execute(command('del', 'a'))).toBe('0');
+  });
 });
 
 describe('a leader with a larger disk than its followers', () => {
@@ -202,12 +219,22 @@ describe('a leader with a larger disk than its followers', () => {
     expect(await outcome(scenario, command('set', 'b', '1'))).toBe('ran');
   });
 
+  it('does not fill one of them while the other is down', async () => {
+    const { scenario, followers } = await open();
+    const { id } = scenario.leader(1)!;
+    await fillDisks(scenario, followers.slice(1), NO_SPARE_BYTES);
+    followers[0]!.kill('the test stops it', false);
+    await scenario.advance(3000);
+    expect(await outcome(scenario, command('set', 'b', '1'), id)).toBe('FULL');
+    expect(await outcome(scenario, command('del', 'a'), id)).toBe('ran');
+  });
+
   it('does not fill a majority, so that deletes can still commit', async () => {
     const { scenario, followers } = await open();
     await fillDisks(scenario, followers, NO_SPARE_BYTES);
     await scenario.advance(1000);
     await expect(scenario.awaitReply(scenario.send(command('set', 'b', '1')))).rejects.toThrow(
-      'most replicas of shard 1 are below their disk reserve',
+      'too few replicas of shard 1 are up and have enough free disk space',
     );
     expect(await outcome(scenario, command('expire', 'a', '600'))).toBe('FULL');
     expect(await outcome(scenario, command('del', 'a'))).toBe('ran');
