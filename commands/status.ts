@@ -3,7 +3,7 @@ import { ClientCommand } from '../src/cli/client-command.js';
 import { leaderlessShards, statusTable } from '../src/cli/status-view.js';
 
 /** A command that a remedy quotes, unless it works offline or already says where to connect. */
-const QUOTED_COMMAND = /(?<=`)rkv (?!recover |[^`]*--endpoints)[^`]+/g;
+const QUOTED_COMMAND = /(?<=`)rkv (?!recover |backup (?:list|verify) |[^`]*--endpoints)[^`]+/g;
 
 export default class Status extends ClientCommand<typeof Status> {
   static override summary = 'Show cluster health, nodes, shards and replication progress';

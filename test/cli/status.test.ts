@@ -176,6 +176,8 @@ describe('status', () => {
     ],
     ['Run `rkv recover plan DIR`.', 'Run `rkv recover plan DIR`.'],
     ['Ask `rkv status --endpoints HOST:GRPC`.', 'Ask `rkv status --endpoints HOST:GRPC`.'],
+    ['Run `rkv backup verify LOCATION`.', 'Run `rkv backup verify LOCATION`.'],
+    ['Run `rkv backup list LOCATION`.', 'Run `rkv backup list LOCATION`.'],
   ])('aims the advice %j at the same cluster', async (remedy, expected) => {
     const findings = [{ kind: 'node-down', nodes: [2], summary: 'Down.', remedy }] as const;
     node.setStatus({ ...status(), findings });
