@@ -56,13 +56,13 @@ function warnOfLoss(chains: readonly ChainSummary[], latest: FoundPoint): string
 }
 
 /** A copy of the cluster that takes over an unused archive cannot be told from a rollback. */
-function warnOfOtherHistory(chains: readonly ChainSummary[], latest: FoundPoint): string[] {
+function warnOfOtherHistory(chains: readonly ChainSummary[], point: FoundPoint): string[] {
   const ranges = chains.flatMap(({ points }) => points ?? []);
-  const feed = ranges.find(({ last }) => last.chain === latest.chain)?.feed;
-  const other = ranges.findLast((range) => range.feed !== feed);
+  const feed = ranges.find(({ last }) => last.chain === point.chain)?.feed;
+  const other = ranges.findLast((range) => range.feed !== feed && range.last.chain < point.chain);
   if (feed === undefined || other === undefined) return [];
   return [
-    `the latest point does not continue chain ${other.last.chain}: the cluster was recovered, rolled back, recreated or unfollowed, or a copy of it took over the archive; for the end of that chain, pass --at ${formatPointId(other.last)}`,
+    `point ${formatPointId(point)} does not continue chain ${other.last.chain}: the cluster was recovered, rolled back, recreated or unfollowed, or a copy of it took over the archive; for the end of that chain, pass --at ${formatPointId(other.last)}`,
   ];
 }
 
@@ -89,9 +89,11 @@ export class SelectedPoint {
     const point = await findPoint(archive, target).catch(async (error: unknown) => {
       throw await withNearestPoint(archive, target, error);
     });
-    if (target.kind !== 'latest') return new SelectedPoint(archive, point, []);
+    if (target.kind === 'id') return new SelectedPoint(archive, point, []);
     const listing = await listArchive(archive);
     const { chains, flushes } = listing;
+    if (target.kind === 'time')
+      return new SelectedPoint(archive, point, warnOfOtherHistory(chains, point));
     const warnings = [
       ...warnOfFlush(flushes, point),
       ...warnOfLoss(chains, point),
