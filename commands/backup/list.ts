@@ -94,10 +94,6 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
   async #listChanges(archive: Archive, query: HistoryQuery): Promise<void> {
     const { findKeyHistory } = await import('../../src/tools/archive/key-history.js');
     const { historySummary, historyText } = await import('../../src/cli/key-history-view.js');
-    const { readOutlines } = await import('../../src/tools/archive/chain-outline.js');
-    const { describeFork, findForks } = await import('../../src/tools/archive/forks.js');
-    for (const fork of findForks(await readOutlines(archive)))
-      this.note(`warning: ${describeFork(fork)}; the changes below may be those of either`);
     const { isTTY } = process.stderr;
     const history = await findKeyHistory(archive, query, (time, found) => {
       if (isTTY) drawStatusLine(`searched back to ${new Date(time).toISOString()}: ${found} found`);

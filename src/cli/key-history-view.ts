@@ -98,7 +98,7 @@ export function historyText(
   query: HistoryQuery,
   hex: boolean,
 ): string {
-  const { changes, gaps, unfinishedChains, damage } = history;
+  const { changes, gaps, unfinishedChains, damage, forks } = history;
   const showKey = (key: ByteKey) => (hex ? toHex(key) : (toText(key) ?? `hex ${toHex(key)}`));
   const table = tableOf(changes, {
     CHANGED: ({ time }) => iso(time),
@@ -120,6 +120,7 @@ export function historyText(
       (problem) =>
         `warning: ${problem}, so changes may be missing, and the later points of its chain are lost`,
     ),
-    ...describeUndo(archive, changes, query),
+    ...forks.map((fork) => `warning: ${fork}; the changes above may be those of either`),
+    ...(forks.length === 0 ? describeUndo(archive, changes, query) : []),
   ].join('\n');
 }

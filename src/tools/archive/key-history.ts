@@ -14,6 +14,8 @@ import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
 import { ChainCursor } from './chain-cursor.js';
+import { type ChainOutline, isPresent, readOutlines } from './chain-outline.js';
+import { describeFork, findForks } from './forks.js';
 import { areSiblings } from './listing.js';
 import {
   type ChainState,
@@ -75,6 +77,8 @@ export interface KeyHistory {
   readonly unfinishedChains: readonly number[];
   /** Describes each damaged or missing file that the search came across. */
   readonly damage: readonly string[];
+  /** Describes each fork. The changes may then be those of either copy of the cluster. */
+  readonly forks: readonly string[];
 }
 
 /** Receives the Unix time in milliseconds that the search has gone back to. */
@@ -126,11 +130,10 @@ async function* segmentsBackward(archive: Archive, { chain, segments }: ChainFil
  * the highest number. But if the archiver takes the full backup of chain 4 for failed, it abandons that
  * chain and continues chain 3, which then ends later.
  */
-async function chainsByEnd(archive: Archive): Promise<ChainFiles[]> {
+function chainsByEnd(outlines: readonly ChainOutline[]): ChainFiles[] {
   const chains: { files: ChainFiles; end: SegmentHeader | null }[] = [];
-  for await (const files of archive.chains()) {
-    const last = await archive.readSegment(files.chain, files.segments - 1).catch(toDamage);
-    const end = last instanceof RkvError ? null : last.header;
+  for (const { files, tail, endDamage } of outlines.filter(isPresent)) {
+    const end = tail === null || endDamage !== null ? null : tail.header;
     const abandoned = chains.findIndex(
       (newer) => end && newer.end && continuesPast(end, newer.end),
     );
@@ -269,7 +272,8 @@ class HistorySearch {
 
   async run(): Promise<KeyHistory> {
     const unfinishedChains: number[] = [];
-    for (const files of await chainsByEnd(this.#archive)) {
+    const outlines = await readOutlines(this.#archive);
+    for (const files of chainsByEnd(outlines)) {
       if (this.#stoppedBy !== null) break;
       if (files.fullBytes === null && !files.hadFull) unfinishedChains.push(files.chain);
       else await this.#searchChain(files);
@@ -281,16 +285,13 @@ class HistorySearch {
       gaps: this.#gaps,
       unfinishedChains,
       damage: [...this.#damage],
+      forks: findForks(outlines).map(describeFork),
     };
   }
 
   async #searchChain(files: ChainFiles): Promise<void> {
-    const { chain, fullBytes, firstMissing } = files;
-    /** The points of the segments from this one on are known to be lost. */
-    const firstLost = fullBytes === null ? 0 : (firstMissing ?? Infinity);
-    if (fullBytes === null) this.#onDamage(chain, missingFull(chain));
-    else if (firstMissing !== null)
-      await this.#archive.readSegment(chain, firstMissing).catch((e) => this.#onDamage(chain, e));
+    const { chain } = files;
+    const firstLost = await this.#findKnownDamage(files);
     // A segment's points follow from the header of the one before it, so it waits here for that.
     let later: Segment | null = null;
     for await (const read of segmentsBackward(this.#archive, files)) {
@@ -303,6 +304,25 @@ class HistorySearch {
       else if (this.#segmentsRead >= this.#query.maxSegments) this.#stoppedBy = 'max-segments';
       if (this.#stoppedBy !== null) return;
     }
+  }
+
+  /** Returns the first segment whose points are known to be lost, or Infinity. */
+  async #findKnownDamage(files: ChainFiles): Promise<number> {
+    const { chain, fullBytes, firstMissing, isMarkedDamaged } = files;
+    if (fullBytes === null) {
+      this.#onDamage(chain, missingFull(chain));
+      return 0;
+    }
+    const marked = isMarkedDamaged ? await this.#archive.readDamage(chain) : null;
+    const suspects = [marked?.goodSegments, firstMissing].flatMap((sequence) => sequence ?? []);
+    // A file may have been put back since it was marked, so each is read again.
+    for (const sequence of suspects.sort((a, b) => a - b)) {
+      const read = await this.#archive.readSegment(chain, sequence).catch(toDamage);
+      if (!(read instanceof RkvError)) continue;
+      this.#onDamage(chain, read);
+      return sequence;
+    }
+    return Infinity;
   }
 
   /** @param previous - The segment before it, or null if that is damaged. */

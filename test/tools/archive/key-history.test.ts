@@ -85,7 +85,9 @@ it('stops at either bound, says so, and reads no full backup', async () => {
     rows: ['50 c1p49', '49 c1p48'],
     text: expect.stringContaining('raise --limit'),
   });
-  expect(Math.min(...read.mock.calls.map(([, sequence]) => sequence))).toBeGreaterThan(40);
+  // The first segment shows whether the chain is part of a fork.
+  const sequences = read.mock.calls.map(([, sequence]) => sequence);
+  expect(sequences.filter((sequence) => sequence <= 40)).toEqual([0]);
   expect(stream).not.toHaveBeenCalled();
   expect(await search(archive, { name: 'b', maxSegments: 5 })).toMatchObject({
     searched: { from: 45_000, to: 50_000 },
@@ -181,12 +183,39 @@ describe('a damaged chain', () => {
     });
   });
 
+  it('has none after damage that an archiver has found, and the search does not reach', async () => {
+    const { archive, truncate } = await buildArchive([CHAIN]);
+    truncate(segmentName(1, 1));
+    const damage = { message: 'segment 1 is damaged', goodSegments: 1 };
+    await archive.markDamaged(1, damage);
+    expect(await search(archive, { limit: 1 })).toMatchObject({
+      rows: ['4 null'],
+      damage: [expect.stringContaining(segmentName(1, 1))],
+    });
+  });
+
+  it('has its points again once the damaged file has been put back', async () => {
+    const { archive } = await buildArchive([CHAIN]);
+    await archive.markDamaged(1, { message: 'segment 1 is damaged', goodSegments: 1 });
+    expect(await search(archive, { limit: 1 })).toMatchObject({ rows: ['4 c1p3'], damage: [] });
+  });
+
   it('has none after a segment of another archive', async () => {
     const { archive, objects } = await buildArchive([CHAIN]);
     const other = await buildArchive([[0, [set(1)], [set(2, 'b')]]]);
     objects.set(segmentName(1, 2), other.objects.get(segmentName(1, 2))!);
     expect((await search(archive)).rows).toEqual(['4 null', '3 null', '1 c1p0']);
   });
+});
+
+it('warns of a fork, and advises no point of either copy', async () => {
+  const { forks, text } = await searchIn([
+    [100, [set(110)], [set(140)]],
+    [{ at: 120, feed: 'copy' }, [set(130)]],
+  ]);
+  expect(forks).toEqual([expect.stringContaining('the second wrote chain 2')]);
+  expect(text).toContain('warning: two copies of the cluster');
+  expect(text).not.toContain('rkv backup restore');
 });
 
 it('escapes keys that are binary, or special to a terminal or a shell', async () => {
