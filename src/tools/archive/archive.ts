@@ -47,6 +47,8 @@ export interface Heartbeat {
   readonly version: FeedVersion;
   /** Differs in every heartbeat. */
   readonly token: string;
+  /** Set in the last heartbeat of an archiver that has stopped in good order. */
+  readonly isLast?: boolean;
 }
 
 const IDENTITY = 'archive.json';
@@ -165,14 +167,6 @@ export class Archive {
   /** Returns the numbers of all chains, oldest first. */
   chainNumbers(): Promise<number[]> {
     return listChains(this.#destination);
-  }
-
-  /** Yields the chains that are not being deleted, newest first. */
-  async *chains(): AsyncGenerator<ChainFiles, void> {
-    for (const chain of (await this.chainNumbers()).reverse()) {
-      const files = await this.files(chain);
-      if (!files.isPruned && files.segments > 0) yield files;
-    }
   }
 
   async files(chain: number): Promise<ChainFiles> {
@@ -309,9 +303,12 @@ export class Archive {
 
   /** Returns null if there is no heartbeat, or if it is damaged. The next one replaces it. */
   async readHeartbeat(): Promise<Heartbeat | null> {
-    const { version, token } = parseJson<Heartbeat>(await this.#destination.read(HEARTBEAT)) ?? {};
+    const { version, token, isLast } =
+      parseJson<Heartbeat>(await this.#destination.read(HEARTBEAT)) ?? {};
     const isValid = typeof version?.feed === 'string' && Number.isSafeInteger(version.renewals);
-    return isValid && typeof token === 'string' ? { version, token } : null;
+    return isValid && typeof token === 'string'
+      ? { version, token, isLast: isLast === true }
+      : null;
   }
 
   writeHeartbeat(heartbeat: Heartbeat): Promise<void> {

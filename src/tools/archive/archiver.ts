@@ -33,7 +33,7 @@ interface OpenChain {
   full: 'writing' | 'stored' | 'failed';
   /** The state after its last uploaded segment. */
   uploaded: ChainState | null;
-  /** The wall-clock offset with which it was opened. */
+  /** The wall-clock offset at its full backup. With any other, the chain's age is unknown. */
   readonly wallOffsetMs: number;
 }
 
@@ -99,12 +99,12 @@ export class Archiver {
    *   right; `TIMEOUT` if changes remain in the spool at the end.
    */
   async run(signal: AbortSignal): Promise<Point | null> {
-    const { archive, clock, options } = this.#context;
+    const { clock, options } = this.#context;
     signal.addEventListener('abort', () => {
       this.#stopBy = clock.monotonic() + options.timeoutMs;
     });
     await this.#uploader.checkSpool();
-    const known = (await archive.readHeartbeat())?.version;
+    const known = await this.#location.inspect();
     if (!(await this.#lease.acquire(known, signal))) return null;
     try {
       const chains = await this.#location.claim(signal);
@@ -112,6 +112,7 @@ export class Archiver {
       this.#resume(chains);
       while (!signal.aborted) await this.#step();
       await this.#finish();
+      await this.#location.signOff();
       return this.#lastPoint;
     } finally {
       this.#stopBy = clock.monotonic();
@@ -131,7 +132,7 @@ export class Archiver {
       if (stored[0]?.tail) this.#warnOfGap(stored[0].tail.header.state, OTHER_HISTORY);
       return;
     }
-    const { files, tail, endDamage } = own;
+    const { files, first, tail, endDamage } = own;
     this.#maintenance.inherit(files.chain);
     if (tail === null || endDamage || files.firstMissing !== null || files.isMarkedDamaged) {
       this.#warn('gap', `chain ${files.chain} is damaged; starting a new chain`);
@@ -144,7 +145,7 @@ export class Archiver {
       version,
       full: 'stored',
       uploaded: state,
-      wallOffsetMs: state.wallOffsetMs,
+      wallOffsetMs: (first ?? tail.header).state.wallOffsetMs,
     };
     this.#chains = [chain];
     this.#publish(chain);

@@ -4,6 +4,7 @@ import { expect } from 'vitest';
 import { decodeBatches } from '../../../src/cluster/backup/change-record.js';
 import { Archive, type ChainFiles } from '../../../src/tools/archive/archive.js';
 import { Archiver } from '../../../src/tools/archive/archiver.js';
+import { isPresent, readOutlines } from '../../../src/tools/archive/chain-outline.js';
 import type { ArchiverOptions } from '../../../src/tools/archive/context.js';
 import type { ArchiverEvent } from '../../../src/tools/archive/events.js';
 import { findPoint, type PointTarget } from '../../../src/tools/archive/find-point.js';
@@ -175,7 +176,7 @@ export class ArchiveHarness {
   /** Checks every point of every chain. Returns the last state of each, newest first. */
   async replayAll(check: PointCheck): Promise<ReplayModel[]> {
     const models: ReplayModel[] = [];
-    for await (const files of this.archive.chains())
+    for (const { files } of (await readOutlines(this.archive)).filter(isPresent))
       if (files.fullBytes !== null) models.push(await this.#replay(files, check));
     return models;
   }

@@ -101,6 +101,21 @@ describe('a clock that is briefly wrong neither hides nor deletes history', () =
     await h.archiver.stop();
   });
 
+  it('and a restart does not forget the full backup that the jump made due', async () => {
+    const { h, s } = await open();
+    h.destination.beforeWrite = (name) => {
+      if (name.endsWith('full.rkvb')) throw new RkvError('UNREACHABLE', 'refused');
+    };
+    s.node(1).hardwareClock.wallOffset -= MONTH_MS;
+    await untilLogged(h, 'chain-started', 2);
+    await h.archiver.stop();
+    h.destination.beforeWrite = () => undefined;
+    expect(h.messages('full-backup')).toHaveLength(1);
+    h.archiver = h.startArchiver();
+    await s.until('there is a new chain', () => h.messages('full-backup').length > 1, 5000);
+    await h.archiver.stop();
+  });
+
   it('but chains that are really old are pruned, across a restart', async () => {
     const options = { fullEveryMs: 4000, retainMs: 10_000 };
     const { h, s } = await open(options);
@@ -174,6 +189,35 @@ describe("a copy of a node's volume", () => {
     await write(h, 2);
     expect(await h.archiver.stop()).toMatchObject({ chain: 1 });
     expect(await restored(h, LATEST)).toBe(2);
+  });
+
+  it("is refused while production's archiver waits for its stopped node", async () => {
+    const { h, s } = await open();
+    await write(h, 1);
+    const { client } = h.archiver;
+    client.nodes = [];
+    await s.advance(1000);
+    const volume = s.node(1).snapshotDisk();
+    await s.advance(ARCHIVE_LEASE_MS);
+    await boot(h, volume);
+    await write(h, -1);
+    for (let attempt = 0; attempt < 2; attempt++) {
+      const refused = h.startArchiver();
+      await s.advance(ARCHIVE_LEASE_MS);
+      expect(h.messages('resumed')).toEqual([]);
+      await expect(refused.end()).rejects.toMatchObject({ code: 'CONFLICT' });
+    }
+    await boot(h, volume);
+    client.nodes = s.cluster.nodes;
+    client.gateway = 0;
+    await write(h, 2);
+    expect(await h.archiver.stop()).toMatchObject({ chain: 1 });
+    expect(await restored(h, LATEST)).toBe(2);
+
+    // An ordinary restart does not wait.
+    h.archiver = h.startArchiver();
+    await h.nextPoint(2000);
+    await h.archiver.stop();
   });
 
   it('that finds the archive unused cannot lock production out, and restores refuse the fork', async () => {
