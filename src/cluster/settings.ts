@@ -49,7 +49,7 @@ export class ClusterSettings {
   constructor(deps: Deps) {
     this.#deps = deps;
     this.liveOptions = deps.liveOptions;
-    const call = deps.messenger.defineJson('settings', (request: ReportRequest) =>
+    const call = deps.messenger.define('settings', 'json', (request: ReportRequest) =>
       this.#report(request),
     );
     this.#reportOf = (...args) => call(...args).catch(() => undefined);

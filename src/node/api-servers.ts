@@ -234,7 +234,7 @@ function createNodeView(
           (database) => replica.stateMachine?.state.expiringKeyCount(database) ?? 0,
         ),
       }));
-  const requestReplicas = messenger.defineJson('replicaStats', localReplicas);
+  const requestReplicas = messenger.define('replicaStats', 'json', localReplicas);
   return {
     nodeId: node,
     clusterId,

@@ -112,7 +112,7 @@ export class DelayMonitor {
     this.#local = local;
     this.#readProbe = local.storage.state.createReadProbe(context.clock);
     this.#counters = readCounters(context, local);
-    this.#fetchDelays = messenger.defineJson('delays', ({ probeDisk, probeReads }) => {
+    this.#fetchDelays = messenger.define('delays', 'json', ({ probeDisk, probeReads }) => {
       if (probeDisk) this.#probeDisk();
       if (probeReads) this.#probeReads();
       if (local.meta.clusterVersion < FLAPPING_LINK_CLUSTER_VERSION) return this.#delays;

@@ -98,7 +98,7 @@ export class PeerClients {
   /** @param localClients - Returns this node's connections on all Redis ports. */
   constructor(cluster: ClusterContext, messenger: Messenger, localClients: () => Client[]) {
     this.#cluster = cluster;
-    this.#call = messenger.defineJson('clientCommand', (command: ClientCommand) => {
+    this.#call = messenger.define('clientCommand', 'json', (command: ClientCommand) => {
       const dataClients = localClients().filter(({ mode }) => mode !== 'sentinel');
       return runClientCommand(dataClients, command, cluster.clock.monotonic());
     });

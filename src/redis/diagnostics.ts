@@ -23,7 +23,7 @@ import {
 import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { allNodes, fanOut } from '../cluster/peers/fan-out.js';
-import { jsonCodec, type Messenger, type RemoteCall } from '../cluster/peers/messenger.js';
+import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
 import type { Logger } from '../common/logging/logger.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
 import type { RedisDiagnostics } from '../server/admin.js';
@@ -70,7 +70,7 @@ export class Diagnostics implements RedisDiagnostics {
     this.slowRequests = slowRequests;
     const { node, clock } = cluster;
     const define = <Request, Response>(name: string, handler: (request: Request) => Response) =>
-      messenger.defineWith(name, jsonCodec<Request>(), jsonCodec<Response>(), handler);
+      messenger.define(name, 'json', handler);
     const select = (filter: ClientFilter, now: number) =>
       this.redis?.clients().filter((client) => matches(client, filter, now)) ?? [];
 

@@ -141,8 +141,9 @@ export function defineReplicationWait(
   messenger: Messenger,
   routing: Routing,
 ): StartReplicationWait {
-  const call: RemoteCall<AckQuery, AckReport | null> = messenger.defineJson(
+  const call: RemoteCall<AckQuery, AckReport | null> = messenger.define(
     'followerAcks',
+    'json',
     (query: AckQuery) => raftStore.followerAcks.poll(query),
   );
   const askLeader: AskLeader = async (query) => {

@@ -92,7 +92,9 @@ export class SlotMaps {
   constructor(node: Topology, messenger: Messenger, clock: Clock, isRestart: boolean) {
     this.#node = node;
     this.#clock = clock;
-    this.#requestReport = messenger.define('slotMaps', (isScan: boolean) => this.#report(isScan));
+    this.#requestReport = messenger.define('slotMaps', 'binary', (isScan: boolean) =>
+      this.#report(isScan),
+    );
     if (isRestart) this.#onMapsLost();
     this.onTopologyChange();
   }

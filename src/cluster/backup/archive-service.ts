@@ -104,12 +104,14 @@ export class ArchiveService {
     this.#deps = deps;
     this.#buffer = buffer;
     this.#recorder = new ChangeRecorder(deps, buffer);
-    this.#startRecording = messenger.define('recordChanges', () => {
+    this.#startRecording = messenger.define('recordChanges', 'binary', () => {
       this.#recorder.keepRecording();
       return null;
     });
-    this.#offer = messenger.define('offerChanges', (request) => this.#makeOffer(request));
-    this.#fetch = messenger.define('fetchChanges', (request) => this.#readBuffer(request));
+    this.#offer = messenger.define('offerChanges', 'binary', (request) => this.#makeOffer(request));
+    this.#fetch = messenger.define('fetchChanges', 'binary', (request) =>
+      this.#readBuffer(request),
+    );
   }
 
   /**

@@ -45,7 +45,7 @@ export class BackupService {
 
   constructor(deps: BackupServiceDeps) {
     this.#deps = deps;
-    this.#remoteCall = deps.messenger.define('backup', (json: Uint8Array) =>
+    this.#remoteCall = deps.messenger.define('backup', 'binary', (json: Uint8Array) =>
       this.#serve(JSON.parse(asBuffer(json).toString())).catch((thrown: unknown) => {
         deps.errors.tolerate('peer method backup failed', thrown);
         const { code, message } = toRkvError(thrown);

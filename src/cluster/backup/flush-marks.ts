@@ -51,7 +51,7 @@ export class FlushMarks {
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    this.#awaitMark = deps.messenger.define('awaitMark', (waitMs: number) => {
+    this.#awaitMark = deps.messenger.define('awaitMark', 'binary', (waitMs: number) => {
       const isPolled = deps.clock.monotonic() - this.#polledAt < ARCHIVER_SILENCE_MS;
       return isPolled && !this.#isStopped && this.#startWait(this.#openCalls, waitMs).ended;
     });

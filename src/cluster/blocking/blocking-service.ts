@@ -32,9 +32,11 @@ export class BlockingService {
   constructor(deps: BlockingDeps & { readonly memory: MemoryBudget }) {
     this.#quota = new UserQuota(deps.memory, 'clients', MAX_WAIT_BYTES);
     const { messenger, routing, scheduler } = deps;
-    const wake = messenger.define('wakeWaiters', (ids: readonly string[]) => this.#wake(ids));
+    const wake = messenger.define('wakeWaiters', 'binary', (ids: readonly string[]) =>
+      this.#wake(ids),
+    );
     this.queues = new WaitQueues(deps, wake);
-    const registerAt = messenger.define('registerWaiter', (request: RegisterRequest) =>
+    const registerAt = messenger.define('registerWaiter', 'binary', (request: RegisterRequest) =>
       this.#isStopped ? [] : this.queues.register(request),
     );
     this.#deps = { ...deps, registerAt, checks: new SharedChecks(deps) };

@@ -31,7 +31,7 @@ export class MetaClient {
   constructor(clock: Clock, raftStore: RaftStore, messenger: Messenger) {
     this.#clock = clock;
     this.#raftStore = raftStore;
-    this.#proposeOn = messenger.define('proposeMetadata', (proposal: Proposal) =>
+    this.#proposeOn = messenger.define('proposeMetadata', 'binary', (proposal: Proposal) =>
       this.#proposeLocally(proposal),
     );
   }

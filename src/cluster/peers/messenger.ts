@@ -41,6 +41,20 @@ export const valueCodec = <T>(): Codec<T> => ({
   decode: (bytes) => readValue(new ByteReader(bytes)) as T,
 });
 
+interface Codecs<In, Out> {
+  readonly requests: Codec<In>;
+  readonly responses: Codec<Out>;
+}
+
+/** How a method's plain data is sent: `json` keeps Unicode strings, and `binary` keeps byte strings. */
+type Encoding<In, Out> = 'json' | 'binary' | Codecs<In, Out>;
+
+function toCodecs<In, Out>(encoding: Encoding<In, Out>): Codecs<In, Out> {
+  if (typeof encoding !== 'string') return encoding;
+  const codec = encoding === 'json' ? jsonCodec : valueCodec;
+  return { requests: codec<In>(), responses: codec<Out>() };
+}
+
 type Handler<In, Out> = (request: In) => Out | Promise<Out>;
 
 /**
@@ -77,26 +91,16 @@ export class Messenger {
   }
 
   /**
-   * Defines a method whose request and response are plain data, with byte strings and latin1 text.
+   * Defines a method. A call to this node runs the handler directly.
    *
    * @param name - Identifies the method on the wire, so renaming it changes the protocol.
    */
-  define<In, Out>(name: string, handler: Handler<In, Out>): RemoteCall<In, Out> {
-    return this.defineWith(name, valueCodec<In>(), valueCodec<Out>(), handler);
-  }
-
-  /** Defines a method whose request and response are encoded with `jsonCodec`. */
-  defineJson<In, Out>(name: string, handler: Handler<In, Out>): RemoteCall<In, Out> {
-    return this.defineWith(name, jsonCodec<In>(), jsonCodec<Out>(), handler);
-  }
-
-  /** Defines a method with any encoding. A call to this node runs the handler directly. */
-  defineWith<In, Out>(
+  define<In, Out>(
     name: string,
-    requests: Codec<In>,
-    responses: Codec<Out>,
+    encoding: Encoding<In, Out>,
     handler: Handler<In, Out>,
   ): RemoteCall<In, Out> {
+    const { requests, responses } = toCodecs(encoding);
     const failed = `peer method ${name} failed`;
     this.handle(name, (body, respond) => {
       let request: In;

@@ -37,9 +37,6 @@ export function definePeerMethods(
   transport: Pick<Transport, 'request'>,
   local: () => LocalNode,
 ) {
-  const method = <In, Out>(name: string, handler: (request: In, node: LocalNode) => Out) =>
-    messenger.defineJson(name, (request: In) => handler(request, local()));
-
   const forward = forwardOver(transport, () => local().meta.clusterVersion);
   const peers = {
     /** Number of client commands forwarded since this node started. */
@@ -49,56 +46,73 @@ export function definePeerMethods(
       forward(to, request, timeoutMs, done);
     }) as Forward,
 
-    reportDigest: method('reportDigest', (report: DigestReport, { raftStore }) => {
+    reportDigest: messenger.define('reportDigest', 'json', (report: DigestReport) => {
+      const { consistency } = local().raftStore;
       const index = logIndex(report.index);
-      raftStore.consistency.onDigestReport({ ...checkRef(report), index, digest: report.digest });
+      consistency.onDigestReport({ ...checkRef(report), index, digest: report.digest });
     }),
 
-    quarantine: method('quarantine', (request: ReplicaRef & { reason: string }, { raftStore }) => {
-      const replica = raftStore.replicas.get(request.group);
-      if (replica?.self === request.replica)
-        raftStore.quarantine.add(replica.group, request.reason);
-    }),
-
-    requestSnapshot: method('requestSnapshot', ({ group, replica }: ReplicaRef, { raftStore }) => {
-      if (raftStore.replicas.get(group)?.isLeader)
-        raftStore.snapshots.send(group, replicaId(replica));
-    }),
-
-    notifyRemoved: method('notifyRemoved', (replica: ReplicaRef, { raftStore }) => {
-      raftStore.lifecycle.onRemoved(checkRef(replica));
-    }),
-
-    queryRemoved: method('queryRemoved', (replicas: readonly ReplicaRef[], { raftStore }) =>
-      replicas.map(checkRef).filter((replica) => raftStore.lifecycle.isRemoved(replica)),
+    quarantine: messenger.define(
+      'quarantine',
+      'json',
+      (request: ReplicaRef & { reason: string }) => {
+        const replica = local().raftStore.replicas.get(request.group);
+        if (replica?.self === request.replica)
+          local().raftStore.quarantine.add(replica.group, request.reason);
+      },
     ),
 
-    queryApplied: method('queryApplied', (groups: readonly GroupId[], { raftStore }) =>
-      groups.flatMap((group) => {
-        const applied = raftStore.replicas.get(group)?.descriptor.applied;
+    requestSnapshot: messenger.define(
+      'requestSnapshot',
+      'json',
+      ({ group, replica }: ReplicaRef) => {
+        if (local().raftStore.replicas.get(group)?.isLeader)
+          local().raftStore.snapshots.send(group, replicaId(replica));
+      },
+    ),
+
+    notifyRemoved: messenger.define('notifyRemoved', 'json', (replica: ReplicaRef) => {
+      local().raftStore.lifecycle.onRemoved(checkRef(replica));
+    }),
+
+    queryRemoved: messenger.define('queryRemoved', 'json', (replicas: readonly ReplicaRef[]) => {
+      const { lifecycle } = local().raftStore;
+      return replicas.map(checkRef).filter((replica) => lifecycle.isRemoved(replica));
+    }),
+
+    queryApplied: messenger.define('queryApplied', 'json', (groups: readonly GroupId[]) => {
+      const { replicas } = local().raftStore;
+      return groups.flatMap((group) => {
+        const applied = replicas.get(group)?.descriptor.applied;
         return applied === undefined ? [] : [{ group, ...applied }];
-      }),
-    ),
+      });
+    }),
 
-    fetchLog: messenger.define('fetchLog', ({ group, after }: LogRequest) =>
+    fetchLog: messenger.define('fetchLog', 'binary', ({ group, after }: LogRequest) =>
       local().raftStore.repair.serve({ group: groupId(group), after: logIndex(after) }),
     ),
 
     /** Transfers leadership of a group that the called node leads, if the target is ready. */
-    transfer: method('transfer', ({ group, to }: { group: GroupId; to: NodeId }, { raftStore }) => {
-      raftStore.transferLeader(groupId(group), nodeId(to));
-    }),
+    transfer: messenger.define(
+      'transfer',
+      'json',
+      ({ group, to }: { group: GroupId; to: NodeId }) => {
+        local().raftStore.transferLeader(groupId(group), nodeId(to));
+      },
+    ),
 
     /** Responds without doing any work. */
-    ping: method('ping', (_: null) => true),
+    ping: messenger.define('ping', 'json', (_: null) => true),
 
-    status: method('status', (_: null, { localReport }) => localReport()),
+    status: messenger.define('status', 'json', (_: null) => local().localReport()),
 
     /** Returns the called node's copy, which may be stale. Undefined if its format is unsupported. */
-    metadata: messenger.defineWith(
+    metadata: messenger.define(
       'metadata',
-      jsonCodec<null>(),
-      { encode: encodeMetadata, decode: decodeMetadata },
+      {
+        requests: jsonCodec<null>(),
+        responses: { encode: encodeMetadata, decode: decodeMetadata },
+      },
       () => local().meta.metadata,
     ),
   };

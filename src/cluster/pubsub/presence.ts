@@ -60,11 +60,15 @@ export class SubscriberPresence {
   constructor(deps: PresenceDeps, subscriptions: Subscriptions) {
     this.#deps = deps;
     this.#subscriptions = subscriptions;
-    this.#announce = deps.messenger.define('announceSubscribers', ([from, flag]: Announcement) => {
-      if (flag) this.#peersWithoutSubscribers.delete(from);
-      else this.#peersWithoutSubscribers.add(from);
-      return true as const;
-    });
+    this.#announce = deps.messenger.define(
+      'announceSubscribers',
+      'binary',
+      ([from, flag]: Announcement) => {
+        if (flag) this.#peersWithoutSubscribers.delete(from);
+        else this.#peersWithoutSubscribers.add(from);
+        return true as const;
+      },
+    );
   }
 
   /** Starts announcing. Until then, the peers assume that this node has subscribers. */

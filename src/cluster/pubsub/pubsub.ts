@@ -87,16 +87,19 @@ export class PubSub {
     this.#node = messenger.node;
     this.#livePeers = livePeers;
     this.#scheduler = scheduler;
-    this.#deliver = messenger.define('publish', (messages: readonly ChannelMessage[]) =>
+    this.#deliver = messenger.define('publish', 'binary', (messages: readonly ChannelMessage[]) =>
       this.#deliverLocally(messages),
     );
-    this.#count = messenger.define('countSubscribers', ([kind, names]: CountRequest) =>
+    this.#count = messenger.define('countSubscribers', 'binary', ([kind, names]: CountRequest) =>
       names.map((name) => this.subscriptions.byName(kind).get(name)?.size ?? 0),
     );
-    this.#countReceivers = messenger.define('countReceivers', (channels: readonly ChannelId[]) =>
-      scheduler.runSteps(this.subscriptions.deliver(channels.map(emptyMessage), true)),
+    this.#countReceivers = messenger.define(
+      'countReceivers',
+      'binary',
+      (channels: readonly ChannelId[]) =>
+        scheduler.runSteps(this.subscriptions.deliver(channels.map(emptyMessage), true)),
     );
-    this.#list = messenger.define('listSubscriptions', (request: ListRequest) =>
+    this.#list = messenger.define('listSubscriptions', 'binary', (request: ListRequest) =>
       scheduler.runSteps(this.#listLocally(request)),
     );
   }

@@ -41,10 +41,14 @@ export const clusterInvalidation =
     const { clock, node, meta, raftStore } = cluster;
     const isDisconnected = (id: number) =>
       raftStore.heartbeats.disconnectedMs(nodeId(id)) >= DISCONNECTED_MS;
-    const call = messenger.define('invalidateScripts', (cache: CacheName): Confirmation => {
-      invalidate(cache);
-      return meta.metadata.nodes.map(({ id }) => id).filter(isDisconnected);
-    });
+    const call = messenger.define(
+      'invalidateScripts',
+      'binary',
+      (cache: CacheName): Confirmation => {
+        invalidate(cache);
+        return meta.metadata.nodes.map(({ id }) => id).filter(isDisconnected);
+      },
+    );
     return async (cache) => {
       const leasesEndAt = clock.monotonic() + CACHE_LEASE_WAIT_MS;
       invalidate(cache);

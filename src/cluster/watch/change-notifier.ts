@@ -80,7 +80,9 @@ export class ChangeNotifier<Changes> {
   constructor(deps: ChangeNotifierDeps, kind: ChangeKind<Changes>) {
     this.#deps = deps;
     this.#kind = kind;
-    this.#awaitChanges = deps.messenger.define(kind.method, (known: Request) => this.#serve(known));
+    this.#awaitChanges = deps.messenger.define(kind.method, 'binary', (known: Request) =>
+      this.#serve(known),
+    );
     deps.routing.onChange(() => this.#followRouting());
   }
 

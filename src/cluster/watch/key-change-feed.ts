@@ -187,7 +187,7 @@ export class KeyChangeFeed {
       onChanges: (changes) => this.#onChanges(changes),
     });
     const { replicas, splits, mergeApplier } = deps.raftStore;
-    this.#keepLogs = deps.messenger.define('keepKeyChanges', () => {
+    this.#keepLogs = deps.messenger.define('keepKeyChanges', 'binary', () => {
       for (const { group, stateMachine } of replicas.values())
         if (group !== META_GROUP && stateMachine !== null) this.#logOf(stateMachine);
       return null;

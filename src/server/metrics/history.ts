@@ -7,7 +7,7 @@
  */
 import type { ClusterContext } from '../../cluster/context.js';
 import { allNodes, fanOut } from '../../cluster/peers/fan-out.js';
-import { jsonCodec, type Messenger, type RemoteCall } from '../../cluster/peers/messenger.js';
+import type { Messenger, RemoteCall } from '../../cluster/peers/messenger.js';
 import { type PeriodicTask, repeat } from '../../common/clock.js';
 import {
   type History,
@@ -56,7 +56,7 @@ export class MetricsHistory {
     this.#sources = sources;
     const { node, clock, memory, metrics, availableBytes } = sources;
     const startedAt = clock.wall();
-    this.#read = messenger.defineWith('readMetrics', jsonCodec(), jsonCodec<Reading>(), () => {
+    this.#read = messenger.define('readMetrics', 'json', (): Reading => {
       const { user, system } = process.cpuUsage();
       const { limitBytes } = memory;
       const residentBytes = memory.residentBytes?.() || process.memoryUsage.rss();
@@ -69,7 +69,7 @@ export class MetricsHistory {
         pointCount: this.#points.length,
       };
     });
-    this.#fetch = messenger.defineWith('readHistory', jsonCodec(), jsonCodec(), () => this.get());
+    this.#fetch = messenger.define('readHistory', 'json', () => this.get());
   }
 
   start(): PeriodicTask {

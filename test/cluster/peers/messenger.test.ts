@@ -27,7 +27,7 @@ function connect() {
 
 it('calls the handler of the addressed node, which may be the caller', async () => {
   const [greet] = connect().nodes.map((messenger) =>
-    messenger.defineWith('greet', jsonCodec<{ name: string }>(), jsonCodec<string>(), ({ name }) =>
+    messenger.define('greet', 'json', ({ name }: { name: string }) =>
       Promise.resolve(`${name} reached ${messenger.node}`),
     ),
   );
@@ -46,7 +46,9 @@ describe.each([
 ])('a handler that %s', (_, failWith) => {
   function define(error: Error) {
     const { nodes, ...rest } = connect();
-    const [call] = nodes.map((node) => node.define<null, number>('work', failWith(error)));
+    const [call] = nodes.map((node) =>
+      node.define<null, number>('work', 'binary', failWith(error)),
+    );
     return { call: (to: number) => call!(nodeId(to), null), ...rest };
   }
 
@@ -82,14 +84,14 @@ describe.each([
 
 it('answers an unknown method with an error', async () => {
   const [caller] = connect().nodes;
-  expect(await caller.define('unknown', () => 1)(nodeId(2), null)).toBeUndefined();
+  expect(await caller.define('unknown', 'binary', () => 1)(nodeId(2), null)).toBeUndefined();
 });
 
 it.each(['request', 'response'])('logs a malformed %s, and survives it', async (part) => {
   const { nodes, logger, onFatal } = connect();
   const broken = { ...jsonCodec(), decode: throwing(new AssertionError('malformed')) };
   const [requests, responses] = part === 'request' ? [broken, jsonCodec()] : [jsonCodec(), broken];
-  const [call] = nodes.map((node) => node.defineWith('work', requests, responses, () => 1));
+  const [call] = nodes.map((node) => node.define('work', { requests, responses }, () => 1));
   expect(await call!(nodeId(2), null)).toBeUndefined();
   expect(logger.warn).toHaveBeenCalledOnce();
   expect(onFatal).not.toHaveBeenCalled();
@@ -97,8 +99,8 @@ it.each(['request', 'response'])('logs a malformed %s, and survives it', async (
 
 it('refuses two methods with the same number', () => {
   const [messenger] = connect().nodes;
-  messenger.define('twice', () => 1);
-  expect(() => messenger.define('twice', () => 2)).toThrow('already in use');
+  messenger.define('twice', 'binary', () => 1);
+  expect(() => messenger.define('twice', 'binary', () => 2)).toThrow('already in use');
 });
 
 it.each([

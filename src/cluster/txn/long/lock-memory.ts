@@ -27,15 +27,20 @@ export function defineLockCheck(
   meta: Pick<ClusterContext['meta'], 'metadata'>,
   livePeers: () => NodeId[],
 ): LockCheck {
-  const ask = messenger.define('checkLockMemory', (bytes: number): [ErrorCode, string] | null => {
-    memory.refresh();
-    // With the margin, a command that can never fit fails here, and not with a retryable lack of room.
-    const neededBytes = (LEADER_COPIES + 1) * bytes;
-    if (neededBytes <= memory.sharedBytes && memory.freeBytes >= LOCK_BYTES_PER_CHECK) return null;
-    const subject = `on node ${messenger.node}, locking the keys`;
-    const { code, message } = memory.refusal(subject, neededBytes);
-    return [code, message];
-  });
+  const ask = messenger.define(
+    'checkLockMemory',
+    'binary',
+    (bytes: number): [ErrorCode, string] | null => {
+      memory.refresh();
+      // With the margin, a command that can never fit fails here, and not with a retryable lack of room.
+      const neededBytes = (LEADER_COPIES + 1) * bytes;
+      if (neededBytes <= memory.sharedBytes && memory.freeBytes >= LOCK_BYTES_PER_CHECK)
+        return null;
+      const subject = `on node ${messenger.node}, locking the keys`;
+      const { code, message } = memory.refusal(subject, neededBytes);
+      return [code, message];
+    },
+  );
   return async (bytes) => {
     const hasReplicas = (node: NodeId) => shardsOnOrMovingTo(meta.metadata, node).length > 0;
     const nodes = [messenger.node, ...livePeers().filter(hasReplicas)];

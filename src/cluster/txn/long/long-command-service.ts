@@ -47,12 +47,12 @@ export class LongCommandService {
     const ownedBy = (owner: Owner) =>
       [...active.values()].filter((command) => owner === null || userOf(command) === owner);
 
-    this.#list = messenger.defineJson('listLongCommands', (owner: Owner) => {
+    this.#list = messenger.define('listLongCommands', 'json', (owner: Owner) => {
       const all = ownedBy(owner).sort((a, b) => isQueued(a) - isQueued(b));
       const commands = all.slice(0, MAX_LISTED_PER_NODE).map((command) => this.#status(command));
       return { commands, omitted: all.length - commands.length };
     });
-    this.#cancel = messenger.defineJson('cancelLongCommand', (id: number) => {
+    this.#cancel = messenger.define('cancelLongCommand', 'json', (id: number) => {
       const command = active.get(id);
       if (command === undefined) return null;
       return { command: this.#status(command), isStopped: command.stop(CANCELED) };
@@ -63,8 +63,8 @@ export class LongCommandService {
       return { killed, unkillable: scripts.length - killed };
     };
     this.#kill = {
-      script: messenger.defineJson('killScripts', kill('script')),
-      function: messenger.defineJson('killFunctions', kill('function')),
+      script: messenger.define('killScripts', 'json', kill('script')),
+      function: messenger.define('killFunctions', 'json', kill('function')),
     };
   }
 
