@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../client/client.js';
 import { type Lock, type LockOptions, lockLost, stopGraceMs } from '../client/lock.js';
-import { IS_WINDOWS, KILL_SESSION_SCRIPT, listProcesses } from '../common/platform.js';
+import { HAS_POSIX_SIGNALS, KILL_SESSION_SCRIPT, listProcesses } from '../common/platform.js';
 import { onSignals, signalExitCode, TERMINATION_SIGNALS } from '../common/process.js';
 import { JobObject } from '../common/win32.js';
 import { reportSpawnError, spawnCommand, waitForExit } from './subprocess.js';
@@ -163,7 +163,7 @@ export async function runLocked(
   ]);
   try {
     const lock = await client.lock(name, { ...options, signal: interrupted });
-    tree = new (IS_WINDOWS ? JobTree : SessionTree)(command, args, {
+    tree = new (HAS_POSIX_SIGNALS ? SessionTree : JobTree)(command, args, {
       ...process.env,
       RKV_FENCING_TOKEN: String(lock.fencingToken),
       RKV_LOCK_KEY: lock.condition.key,
@@ -171,7 +171,7 @@ export async function runLocked(
     });
     await Promise.race([waitForTree(tree, interrupted), once(lock.signal, 'abort')]);
     if (lock.signal.aborted) {
-      tree.signal(IS_WINDOWS ? 'SIGKILL' : 'SIGTERM');
+      tree.signal(HAS_POSIX_SIGNALS ? 'SIGTERM' : 'SIGKILL');
       await killAfter(tree, Math.min(stopGraceMs(options.ttlMs), MAX_GRACE_MS));
       throw lock.signal.reason;
     }

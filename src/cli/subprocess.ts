@@ -2,7 +2,7 @@
 
 import type { ChildProcess, spawn } from 'node:child_process';
 import crossSpawn from 'cross-spawn';
-import { IS_WINDOWS, isInForeground } from '../common/platform.js';
+import { HAS_POSIX_SIGNALS, isInForeground } from '../common/platform.js';
 import { signalExitCode } from '../common/process.js';
 
 /** Like Node's `spawn`, but also runs the batch files of Windows, such as npm.cmd. */
@@ -33,9 +33,9 @@ export function waitForExit(child: ChildProcess): Promise<number> {
  * signal comes from the console.
  */
 export const isDeliveredByTerminal = (signal: unknown, { pid }: ChildProcess): boolean =>
-  IS_WINDOWS
-    ? signal !== undefined
-    : signal === 'SIGINT' && pid !== undefined && [process.pid, pid].every(isInForeground);
+  HAS_POSIX_SIGNALS
+    ? signal === 'SIGINT' && pid !== undefined && [process.pid, pid].every(isInForeground)
+    : signal !== undefined;
 
 /** Prints why a command could not start, and returns the exit code for that. */
 export function reportSpawnError(command: string, error: unknown): number {

@@ -5,7 +5,7 @@
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { syncFile } from './file-handle.js';
-import { IS_WINDOWS, retryWhileBusy } from './platform.js';
+import { CAN_SYNC_DIRECTORIES, retryWhileBusy } from './platform.js';
 
 /** Atomically and durably replaces the file at `path` with `contents`, using mode 0600. */
 export async function replaceFile(path: string, contents: string | Uint8Array): Promise<void> {
@@ -23,7 +23,7 @@ export async function replaceFile(path: string, contents: string | Uint8Array): 
 
 /** Makes file creations, renames and deletions in a directory durable. */
 export async function syncDirectory(path: string): Promise<void> {
-  if (!IS_WINDOWS) return openAndSync(path, 'r');
+  if (CAN_SYNC_DIRECTORIES) return openAndSync(path, 'r');
   // Windows syncs a directory only with write access, and not on every file system.
   await openAndSync(path, 'r+').catch((error) => {
     if (['ENOENT', 'EIO', 'ENOSPC'].includes(error.code)) throw error;

@@ -12,7 +12,7 @@ import {
   type Socket,
 } from 'node:net';
 import { socketAddress, splitAddress } from './address.js';
-import { IS_WINDOWS } from './platform.js';
+import { ACCEPTS_ONE_AT_A_TIME } from './platform.js';
 
 export interface Listener {
   /** The bound port. */
@@ -105,8 +105,7 @@ function listenAt(
     const server = createServer(options, onSocket);
     // After listening starts, errors are failed accepts and are ignored (`reject` is then a no-op).
     server.on('error', reject);
-    // On Windows, libuv already keeps several accepts pending.
-    if (options.acceptsInBatches && !IS_WINDOWS) acceptInBatches(server, options);
+    if (options.acceptsInBatches && ACCEPTS_ONE_AT_A_TIME) acceptInBatches(server, options);
     server.listen({ host, port }, () => resolve(server));
   });
 }

@@ -4,9 +4,40 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { readCreationTime, restrictToUser } from './win32.js';
 
-export const IS_WINDOWS = process.platform === 'win32';
+const IS_WINDOWS = process.platform === 'win32';
+
+// Other modules ask for the feature that they need, and not for the operating system.
+
+/**
+ * Whether one process can send another a signal that it may handle, or that suspends it, and whether
+ * there are process groups. On Windows, every signal that a process sends ends its target at once.
+ */
+export const HAS_POSIX_SIGNALS = !IS_WINDOWS;
+/** Whether a file's mode and owner decide who may access it. Windows has access control lists instead. */
+export const HAS_FILE_MODES = !IS_WINDOWS;
+/** Whether a local socket is a file. Windows has named pipes instead. */
+export const HAS_UNIX_SOCKETS = !IS_WINDOWS;
+/** Whether a locked file can be opened or deleted by others. On Windows it cannot. */
+export const HAS_ADVISORY_LOCKS = !IS_WINDOWS;
+/** Whether a directory can be synced through a read-only handle, on every file system. */
+export const CAN_SYNC_DIRECTORIES = !IS_WINDOWS;
+/** Whether libuv accepts only one connection per iteration. On Windows it keeps several accepts pending. */
+export const ACCEPTS_ONE_AT_A_TIME = !IS_WINDOWS;
+/** The signals that only this system's console sends. */
+export const CONSOLE_SIGNALS: readonly NodeJS.Signals[] = IS_WINDOWS ? ['SIGBREAK'] : [];
+
+const WINDOWS_RESERVED_NAME = /^(con|prn|aux|nul|com\d|lpt\d)(\.|$)|\.$/i;
+
+/** Whether the system forbids a file of this name. */
+export const isReservedFileName = (name: string): boolean =>
+  IS_WINDOWS && WINDOWS_RESERVED_NAME.test(name);
+
+/** Names a file for the ES module loader, which would take a drive letter for a URL scheme. */
+export const toModuleSpecifier = (path: string): string =>
+  IS_WINDOWS ? pathToFileURL(path).href : path;
 
 /** Distinguishes a process from a later one with the same PID. */
 export interface ProcessIdentity {

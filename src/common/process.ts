@@ -1,12 +1,12 @@
 /** Signal handlers and exit codes. */
 import { constants } from 'node:os';
-import { IS_WINDOWS } from './platform.js';
+import { CONSOLE_SIGNALS } from './platform.js';
 
 export const TERMINATION_SIGNALS: readonly NodeJS.Signals[] = [
   'SIGINT',
   'SIGTERM',
   'SIGHUP',
-  ...(IS_WINDOWS ? ['SIGBREAK' as const] : []),
+  ...CONSOLE_SIGNALS,
 ];
 
 /** The conventional exit code of a process that a signal has ended. */

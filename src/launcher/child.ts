@@ -3,8 +3,12 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { IS_WINDOWS, identifyProcess, type ProcessIdentity } from '../common/platform.js';
+import {
+  HAS_POSIX_SIGNALS,
+  identifyProcess,
+  type ProcessIdentity,
+  toModuleSpecifier,
+} from '../common/platform.js';
 import {
   type ChildReport,
   type ChildRequestBody,
@@ -192,7 +196,7 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
     ready,
     exit,
     signal(signal) {
-      if (!IS_WINDOWS || signal !== 'SIGTERM') subprocess.kill(signal);
+      if (HAS_POSIX_SIGNALS || signal !== 'SIGTERM') subprocess.kill(signal);
       else if (subprocess.connected) subprocess.send(STOP_MESSAGE, () => undefined);
     },
     setFaults: (faults) => request({ kind: 'faults', faults }),
@@ -247,8 +251,7 @@ export function resolveNodeOptions(options = process.env.NODE_OPTIONS): string |
 function resolveModule(flag: string, name: string): string {
   try {
     const path = createRequire(resolve('here')).resolve(name);
-    // The ES module loader would take a drive letter for a URL scheme.
-    return IS_WINDOWS && flag !== '-r' && flag !== '--require' ? pathToFileURL(path).href : path;
+    return flag === '-r' || flag === '--require' ? path : toModuleSpecifier(path);
   } catch {
     // A URL or a missing module: leave it for Node.js to load or report.
     return name;

@@ -14,7 +14,7 @@ import { pollUntil, systemClock } from '../common/clock.js';
 import { acquireLock, type FileLock, lockHolder } from '../common/lockfile.js';
 import {
   checkLiveness,
-  IS_WINDOWS,
+  HAS_ADVISORY_LOCKS,
   isAlive,
   type ProcessIdentity,
   retryWhileBusy,
@@ -67,7 +67,7 @@ export async function wipeCluster(home: string, name: string): Promise<boolean> 
     const stores = await lockStores(name, [...new Set([...entries, ...owned])]);
     try {
       // Windows cannot delete a locked file. The cluster lock still keeps a supervisor out.
-      if (IS_WINDOWS) await stores.release();
+      if (!HAS_ADVISORY_LOCKS) await stores.release();
       for (const entry of [...owned, ...entries])
         await retryWhileBusy(() => rm(entry, { recursive: true, force: true }));
     } finally {

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
-import { IS_WINDOWS } from '../common/platform.js';
+import { HAS_UNIX_SOCKETS } from '../common/platform.js';
 import { type ErrorReport, fromErrorReport, toErrorReport } from '../config/launcher-ipc.js';
 import { ControlPipe, connectToPipe } from './control-pipe.js';
 import type { Fault, FaultOutcome } from './fault-injector.js';
@@ -97,12 +97,12 @@ export async function startControlServer(
   fallbackParents: readonly string[] = [],
 ): Promise<ControlServer> {
   const dir = await makeTempDir(
-    IS_WINDOWS
-      ? [tmpdir(), ...fallbackParents]
-      : [tmpdir(), '/tmp', '/dev/shm', ...fallbackParents].filter(canHoldSocket),
+    HAS_UNIX_SOCKETS
+      ? [tmpdir(), '/tmp', '/dev/shm', ...fallbackParents].filter(canHoldSocket)
+      : [tmpdir(), ...fallbackParents],
   );
   const path = join(dir, 'control');
-  const pipe = IS_WINDOWS ? new ControlPipe() : null;
+  const pipe = HAS_UNIX_SOCKETS ? null : new ControlPipe();
   const sockets = new Set<Socket>();
   const pendingResponses = new Set<Promise<void>>();
   const server = createServer((socket) => {
@@ -188,7 +188,7 @@ function readLine(socket: Socket, maxChars: number, onLine: (line: string) => vo
   socket.on('data', onData);
 }
 
-const connect: typeof connectToPipe = IS_WINDOWS ? connectToPipe : createConnection;
+const connect: typeof connectToPipe = HAS_UNIX_SOCKETS ? createConnection : connectToPipe;
 
 /**
  * Sends a request to a cluster's supervisor.

@@ -6,7 +6,7 @@
 
 import { RkvError } from '../api/errors.js';
 import { raceTimeout } from '../common/abort.js';
-import { IS_WINDOWS } from '../common/platform.js';
+import { HAS_POSIX_SIGNALS } from '../common/platform.js';
 import { type FaultHits, NO_FAULTS, type NodeFaults } from '../config/launcher-ipc.js';
 import type { Child } from './child.js';
 import { type Direction, type LinkMode, PASS, type Proxies } from './proxies.js';
@@ -127,7 +127,7 @@ export class FaultInjector {
   }
 
   async #pause(fault: Extract<Fault, { kind: 'pause' }>): Promise<number> {
-    if (IS_WINDOWS) throw new RkvError('USAGE', 'a node cannot be paused on Windows');
+    if (!HAS_POSIX_SIGNALS) throw new RkvError('USAGE', 'a node cannot be paused on Windows');
     const { state } = this.#cluster.getNode(fault.node);
     if (state.kind !== 'up') return 0;
     const { child } = state;

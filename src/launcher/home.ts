@@ -4,13 +4,12 @@ import { mkdtemp } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { RkvError } from '../api/errors.js';
-import { applyPrivateAcl, IS_WINDOWS } from '../common/platform.js';
+import { applyPrivateAcl, HAS_FILE_MODES, isReservedFileName } from '../common/platform.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 export const DEFAULT_CLUSTER = 'default';
 const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
-const WINDOWS_RESERVED_NAME = /^(con|prn|aux|nul|com\d|lpt\d)(\.|$)|\.$/i;
 
 /** The state directory of a user without a writable home directory, as is common in containers. */
 export const fallbackHome = (): string => resolve(tmpdir(), `rkv-user-${process.getuid?.()}`);
@@ -50,7 +49,7 @@ export function canCreate(dir: string): boolean {
 export function ensurePrivateDir(dir: string): void {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   applyPrivateAcl(dir);
-  if (IS_WINDOWS || lstatSync(dir).uid === process.getuid?.()) return;
+  if (!HAS_FILE_MODES || lstatSync(dir).uid === process.getuid?.()) return;
   throw new RkvError('CONFLICT', `${dir} belongs to another user`, {
     hint: 'set RKV_HOME to a writable directory',
   });
@@ -96,7 +95,7 @@ export const clusterLockPath = (home: string, name: string): string =>
 
 /** Returns the name, or throws `USAGE` if it is not a portable directory name. */
 export function validateClusterName(name: string): string {
-  if (IS_WINDOWS && WINDOWS_RESERVED_NAME.test(name))
+  if (isReservedFileName(name))
     throw new RkvError('USAGE', `invalid cluster name '${name}': Windows reserves it`);
   if (NAME_PATTERN.test(name)) return name;
   throw new RkvError(

@@ -7,7 +7,7 @@ import { constants } from 'node:os';
 import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
 import { lockHolder } from '../common/lockfile.js';
-import { IS_WINDOWS, isAlive, sendSignal } from '../common/platform.js';
+import { HAS_POSIX_SIGNALS, isAlive, sendSignal } from '../common/platform.js';
 import {
   cleanUpOrphans,
   ensureNodesStopped,
@@ -158,7 +158,7 @@ function matchesRecovery(record: ClusterRecord, { cluster, survivors }: Recovery
 export function parseSignal(text: string): NodeJS.Signals {
   const upper = text.toUpperCase();
   const name = upper.startsWith('SIG') ? upper : `SIG${upper}`;
-  if (IS_WINDOWS && !['SIGKILL', 'SIGTERM'].includes(name))
+  if (!HAS_POSIX_SIGNALS && !['SIGKILL', 'SIGTERM'].includes(name))
     throw new RkvError('USAGE', `unknown signal '${text}' on Windows`, {
       hint: '--signal KILL or TERM',
     });
@@ -217,7 +217,7 @@ const SUPERVISOR_EXIT_MS = 3000;
 /** Falls back to SIGTERM if the supervisor does not respond on its control socket. */
 async function stopSupervisor(record: ClusterRecord): Promise<void> {
   // A supervisor that was suspended with Ctrl-Z cannot handle the request.
-  if (record.supervisor !== null && !IS_WINDOWS) sendSignal(record.supervisor, 'SIGCONT');
+  if (record.supervisor !== null && HAS_POSIX_SIGNALS) sendSignal(record.supervisor, 'SIGCONT');
   const stopped =
     record.control !== null &&
     (await sendControlRequest(record, { op: 'stop' }, { waitForExit: true }).catch(
@@ -228,7 +228,7 @@ async function stopSupervisor(record: ClusterRecord): Promise<void> {
   if (stopped) await pollUntil(systemClock, () => !isAlive(supervisor), SUPERVISOR_EXIT_MS, 10);
   else await terminateSupervisor(supervisor);
   // On Windows, SIGTERM gives the supervisor no chance to stop its nodes.
-  if (!stopped && IS_WINDOWS) await cleanUpOrphans(record);
+  if (!stopped && !HAS_POSIX_SIGNALS) await cleanUpOrphans(record);
 }
 
 /** Returns the names of the local clusters without a running supervisor. */

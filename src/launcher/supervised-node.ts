@@ -6,7 +6,7 @@
 import { RkvError, toRkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
-import { IS_WINDOWS } from '../common/platform.js';
+import { HAS_POSIX_SIGNALS } from '../common/platform.js';
 import { isDiskError } from '../common/volume.js';
 import { type ErrorReport, fromErrorReport } from '../config/launcher-ipc.js';
 import type { Child, ChildExit } from './child.js';
@@ -179,7 +179,7 @@ export class SupervisedNode {
     this.#setState({ kind: 'stopping', child });
     child.signal('SIGTERM');
     // A suspended process cannot handle SIGTERM until it is resumed.
-    if (!IS_WINDOWS) child.signal('SIGCONT');
+    if (HAS_POSIX_SIGNALS) child.signal('SIGCONT');
     const timer = setTimeout(() => child.signal('SIGKILL'), STOP_GRACE_MS);
     await child.exit;
     clearTimeout(timer);

@@ -7,7 +7,7 @@ import { setFlagsFromString } from 'node:v8';
 import { RkvError, toRkvError } from '../api/errors.js';
 import { raceTimeout } from '../common/abort.js';
 import type { Log } from '../common/logging/logger.js';
-import { IS_WINDOWS } from '../common/platform.js';
+import { HAS_POSIX_SIGNALS } from '../common/platform.js';
 import { onSignals, signalExitCode } from '../common/process.js';
 import {
   type ChildReport,
@@ -108,7 +108,7 @@ function waitForExitReason(): Promise<ExitReason> {
     });
     if (process.channel !== undefined) {
       process.once('disconnect', () => resolve('orphaned'));
-      if (IS_WINDOWS)
+      if (!HAS_POSIX_SIGNALS)
         process.on('message', (message) => message === STOP_MESSAGE && resolve('SIGTERM'));
     }
   });

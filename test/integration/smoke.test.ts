@@ -3,8 +3,7 @@ import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
-import { IS_WINDOWS } from '../../src/common/platform.js';
-import { needsUnix } from '../support/platform.js';
+import { IS_WINDOWS, needsUnix } from '../support/platform.js';
 import { PROJECT, useSandbox } from './support.js';
 
 const sandbox = useSandbox('each');

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { IS_WINDOWS } from '../../src/common/platform.js';
 import {
   childEnvironment,
   loadSpawn,
@@ -12,6 +11,7 @@ import {
   startChild,
 } from '../../src/launcher/child.js';
 import { consecutivePorts } from '../../src/launcher/ports.js';
+import { IS_WINDOWS } from '../support/platform.js';
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { IS_WINDOWS } from '../../src/common/platform.js';
 import { ControlPipe, connectToPipe } from '../../src/launcher/control-pipe.js';
+import { IS_WINDOWS } from '../support/platform.js';
 
 async function listen(onSocket: (socket: Socket, pipe: ControlPipe) => void) {
   const dir = mkdtempSync(join(tmpdir(), 'rkv-pipe-'));

@@ -26,7 +26,7 @@ import { must } from '../../common/assert.js';
 import { replaceFile, syncDirectory } from '../../common/atomic-file.js';
 import { acquireLock, lockHolder } from '../../common/lockfile.js';
 import type { Logger } from '../../common/logging/logger.js';
-import { IS_WINDOWS } from '../../common/platform.js';
+import { HAS_FILE_MODES } from '../../common/platform.js';
 import { DATA_FOLDERS, findData, isDiskError, withoutPlaceholders } from '../../common/volume.js';
 import { restrictToUser } from '../../common/win32.js';
 import type { ImmutableOptions } from '../../config/options.js';
@@ -229,7 +229,7 @@ async function prepareDirectory({ dir, logger }: DataDirOptions): Promise<void> 
  * Kubernetes `fsGroup` volumes.
  */
 async function restrictPermissions(dir: string): Promise<boolean> {
-  if (IS_WINDOWS) return restrictToUser(dir);
+  if (!HAS_FILE_MODES) return restrictToUser(dir);
   try {
     await chmod(dir, 0o700);
     return true;

@@ -27,7 +27,7 @@ import {
 import { must } from '../../common/assert.js';
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import type { Logger } from '../../common/logging/logger.js';
-import { IS_WINDOWS } from '../../common/platform.js';
+import { HAS_FILE_MODES } from '../../common/platform.js';
 import type { Options } from '../../config/options.js';
 import { startTls, type TlsDialOptions } from '../../rpc/tls-credentials.js';
 
@@ -202,8 +202,7 @@ export class CertificateStore implements TlsDialOptions {
   async #reportLoaded(): Promise<void> {
     const expires = new Date(this.current.expiresAt).toISOString();
     this.#logger.info({ file: this.#options.tlsCertFile, expires }, 'loaded the TLS certificate');
-    // A mode says nothing about an access control list.
-    if (IS_WINDOWS) return;
+    if (!HAS_FILE_MODES) return;
     const file = must(this.#options.tlsKeyFile, 'tlsKeyFile');
     const stats = await stat(file).catch(() => null);
     // A root-owned key may be shared with the service's group, as Kubernetes secrets are.

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { RkvError } from '../../api/errors.js';
 import { syncDirectory } from '../../common/atomic-file.js';
-import { IS_WINDOWS } from '../../common/platform.js';
+import { HAS_ADVISORY_LOCKS } from '../../common/platform.js';
 import { isDiskFull } from '../wal/log.js';
 import { isMarkedCompressed } from './compression-marker.js';
 import { levelBinary } from './level-binary.js';
@@ -28,7 +28,7 @@ const NO_LOCK: StoreLock = { release: () => Promise.resolve() };
 export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<StoreLock | null> {
   const lock = resolve(dir, 'LOCK');
   if (!existsSync(lock)) return NO_LOCK;
-  if (IS_WINDOWS) return openExclusively(dir, lock);
+  if (!HAS_ADVISORY_LOCKS) return openExclusively(dir, lock);
   const proxyDir = await createProxyDir(lock, scratchDir);
   const remove = async (): Promise<void> => {
     if (proxyDir !== null) await rm(proxyDir, { recursive: true, force: true });

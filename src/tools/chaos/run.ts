@@ -9,7 +9,7 @@ import { RkvError, toRkvError } from '../../api/errors.js';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/connect.js';
 import { repeat, systemClock } from '../../common/clock.js';
-import { IS_WINDOWS } from '../../common/platform.js';
+import { HAS_POSIX_SIGNALS } from '../../common/platform.js';
 import { createPrng } from '../../common/prng.js';
 import type { Fault, FaultKind } from '../../launcher/fault-injector.js';
 import {
@@ -165,7 +165,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     proxied,
     nodes: nodes.length,
     inMemory,
-    isWindows: IS_WINDOWS,
+    canSuspend: HAS_POSIX_SIGNALS,
     cluster: name,
   };
   const rates = resolveRates(options.requestedKinds, options.rates, capabilities);

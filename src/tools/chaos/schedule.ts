@@ -126,7 +126,8 @@ export interface ClusterCapabilities {
   readonly nodes: number;
   /** Whether the nodes use the memory engine. */
   readonly inMemory: boolean;
-  readonly isWindows?: boolean;
+  /** Whether the system can suspend a process. Default: true. */
+  readonly canSuspend?: boolean;
   readonly cluster: string;
 }
 
@@ -171,7 +172,7 @@ export function resolveRates(
 function checkSupported(kind: FaultKind, capabilities: ClusterCapabilities): RkvError | null {
   const { proxied, nodes, inMemory, cluster } = capabilities;
   const subject = `--${kind}: cluster '${cluster}'`;
-  if (kind === 'pause' && capabilities.isWindows)
+  if (kind === 'pause' && capabilities.canSuspend === false)
     return new RkvError('USAGE', '--pause: a node cannot be paused on Windows');
   if (NEEDS_PROXIES.includes(kind) && !proxied)
     return new RkvError('USAGE', `${subject} is not proxied`, {

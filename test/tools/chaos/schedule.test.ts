@@ -91,7 +91,7 @@ const PLAIN = { ...PROXIED, proxied: false };
 
 describe('resolveRates', () => {
   it('leaves out pauses on Windows, and refuses a request for them', () => {
-    const windows = { ...PLAIN, isWindows: true };
+    const windows = { ...PLAIN, canSuspend: false };
     expect([...resolveRates([], new Map(), windows).keys()]).toEqual(['kill']);
     expect(() => resolveRates(['pause'], new Map(), windows)).toThrow('paused on Windows');
   });
