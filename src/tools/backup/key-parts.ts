@@ -23,7 +23,7 @@ import { decodeFields, decodeStreamHeader, ENTRY_PREFIX } from '../../kv/types/s
 import { decodeGroup, decodePending, splitScopedName } from '../../kv/types/stream-group.js';
 import { idInName } from '../../kv/types/stream-id.js';
 import { toSegment } from '../../storage/tree/chunks.js';
-import { toCount, toIdText } from '../migrate/rdb-file.js';
+import { operation } from '../migrate/operations.js';
 import {
   type HashField,
   type Element as Item,
@@ -34,9 +34,9 @@ import {
   toScore,
 } from '../migrate/records.js';
 import { inTreeOrder } from '../migrate/tree-order.js';
+import { toCount, toIdText } from '../migrate/types/stream.js';
 import {
   fitsOneTransaction,
-  operation,
   planWrite,
   replaceCommands,
   toCommands,

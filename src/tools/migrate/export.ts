@@ -4,11 +4,12 @@ import { RkvError } from '../../api/errors.js';
 import { MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
 import type { ScanOptions } from '../../client/types.js';
-import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
+import { readKeys } from './key-reader.js';
 import { readLibraries } from './libraries.js';
 import { writeNdjson } from './ndjson.js';
 import { type RdbOptions, writeRdb } from './rdb-file.js';
 import type { KeyRecord, Totals } from './records.js';
+import type { Call, KeyInfo, SourceDatabase } from './source-key.js';
 import { ifAllowed, isPartlyRestored, withCompleteKeys } from './target.js';
 
 export interface ExportOptions {

@@ -14,15 +14,9 @@ import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
 import { encodeExec, type Watched } from '../../kv/commands/transaction.js';
 import { keyBucket } from '../../shard/slot.js';
+import { type Operation, operation } from './operations.js';
 import type { KeyRecord } from './records.js';
-import {
-  DELETE,
-  expiryOperation,
-  type Operation,
-  operation,
-  toCommands,
-  type WritePlan,
-} from './write-plan.js';
+import { DELETE, expiryOperation, toCommands, type WritePlan } from './write-plan.js';
 
 const EXISTS = operation('exists');
 const STAGING_TTL_MS = 60 * 60 * 1000;

@@ -5,14 +5,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { RkvError } from '../../api/errors.js';
 import { bytesField, decodeBytesField, formatTimestamp } from '../../api/kv-json.js';
-import {
-  MAX_KEY_BYTES,
-  MAX_PATCHED_STRING_BYTES,
-  MAX_USER_DATABASE,
-  MAX_VALUE_BYTES,
-} from '../../api/limits.js';
+import { MAX_KEY_BYTES, MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { replyError } from '../../api/reply.js';
-import { fromByteKey, toByteKey } from '../../common/bytes.js';
+import { toByteKey } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
 import { decodeDocument } from '../../kv/encodings/rdb-json.js';
 import { MODULE, ModuleReader, skipModuleFields } from '../../kv/encodings/rdb-module.js';
@@ -21,10 +16,8 @@ import {
   encodeValue,
   isValkeyVersion,
   RDB_VERSIONS,
-  type RdbItems,
   type RdbValue,
 } from '../../kv/encodings/rdb-object.js';
-import type { RdbStreamItem } from '../../kv/encodings/rdb-stream.js';
 import {
   type ByteSource,
   encodeLength,
@@ -33,25 +26,19 @@ import {
   RdbReader,
 } from '../../kv/encodings/rdb-strings.js';
 import { BAD_FORMAT, CommandError } from '../../kv/handler/errors.js';
-import { formatId, parseId } from '../../kv/types/stream-id.js';
 import { moduleOmission, OMISSIONS } from './omissions.js';
 import {
   CHUNK_BYTES,
   CHUNK_ITEMS,
   describeKey,
-  type Element,
-  fromJsonBytes,
   type KeyRecord,
-  lazyChunks,
   parseTime,
-  payloadBytes,
   type ReadOptions,
   type SourceRecord,
-  type StreamItem,
   type Totals,
-  toScore,
 } from './records.js';
 import { SeekableFile } from './seekable-file.js';
+import { valueType } from './types/table.js';
 
 const HEADER_BYTES = 9;
 const CHECKSUM_BYTES = 8;
@@ -204,72 +191,17 @@ function skipMetadata(
   return true;
 }
 
-export const toCount = (count: bigint): number => Math.min(Number(count), Number.MAX_SAFE_INTEGER);
-export const toIdText = (id: bigint): string => formatId(id).toString();
-
-function* toStreamItems(items: Iterable<RdbStreamItem>): Iterable<StreamItem> {
-  let group: Uint8Array = Buffer.alloc(0);
-  for (const item of items) {
-    const { kind } = item;
-    if (kind === 'entry') yield { kind, id: toIdText(item.id), fields: [...item.fields] };
-    else if (kind === 'counters')
-      yield {
-        kind,
-        lastId: toIdText(item.lastId),
-        entriesAdded: toCount(item.entriesAdded),
-        maxDeletedId: toIdText(item.maxDeletedId),
-      };
-    else if (kind === 'group') {
-      group = fromByteKey(item.name);
-      const entriesRead = typeof item.entriesRead === 'bigint' ? toCount(item.entriesRead) : null;
-      yield { kind, group, lastDeliveredId: toIdText(item.lastDeliveredId), entriesRead };
-    } else if (kind === 'consumer') yield { kind, group, consumer: fromByteKey(item.name) };
-    else
-      yield {
-        kind,
-        group,
-        consumer: fromByteKey(item.consumer),
-        id: toIdText(item.id),
-        deliveredAt: formatTimestamp(item.deliveredAt) as string,
-        deliveryCount: toCount(item.deliveryCount),
-      };
-  }
-}
-
-function* toElements({ type, items }: RdbValue): Iterable<Element> {
-  if (type === 'stream') yield* toStreamItems(items);
-  else if (type === 'zset')
-    for (const { member, score } of items) yield { member, score: toScore(score) };
-  else if (type === 'hash')
-    for (const { field, value, expiresAt } of items)
-      yield { field, value, expiresAt: formatTimestamp(expiresAt) };
-  else yield* items;
-}
-
-/** Yields the value of each part. An empty collection has none, and Redis also ignores it. */
-function* toParts(value: RdbValue): Iterable<object> {
-  if (value.type === 'ReJSON-RL') for (const text of value.items) yield { value: text };
-  else if (value.type !== 'string')
-    for (const elements of lazyChunks(toElements(value))) yield { value: elements };
-  else if ((value.length as number) <= MAX_VALUE_BYTES)
-    yield bytesField('value', Buffer.concat([...value.items]));
-  else for (const piece of value.items) yield bytesField('value', piece);
-}
-
 function* toRecords(header: object, value: RdbValue): Iterable<KeyRecord> {
   const { type } = value;
   let part = 0;
   let previous: object | null = null;
   // In V8, a literal that starts with a spread and then adds properties is several times slower.
-  for (const next of toParts(value)) {
+  for (const next of valueType(type).fromRdb(value)) {
     if (previous) yield { type, part: part++, more: true, ...header, ...previous } as KeyRecord;
     previous = next;
   }
   if (previous) yield { type, part, more: false, ...header, ...previous } as KeyRecord;
 }
-
-/** Far below the limits on members and values. */
-const SUSPECT_ELEMENT_BYTES = 32 * 1024;
 
 /**
  * Yields only documents and the elements that might exceed a limit, and null now and then to allow a
@@ -279,10 +211,10 @@ function* toSuspectRecords(
   header: () => object,
   { type, items }: RdbValue,
 ): Iterable<KeyRecord | null> {
+  const { isSuspect } = valueType(type);
   let count = 0;
   for (const item of items) {
-    if (type === 'ReJSON-RL' || (type !== 'string' && payloadBytes(item) > SUSPECT_ELEMENT_BYTES))
-      yield* toRecords(header(), { type, items: [item] } as RdbValue);
+    if (isSuspect(item)) yield* toRecords(header(), { type, items: [item] } as RdbValue);
     if (count++ % CHUNK_ITEMS === 0) yield null;
   }
 }
@@ -368,65 +300,7 @@ export async function* readRdb(
   }
 }
 
-const toId = (text: string): bigint => parseId(Buffer.from(text));
-
-/** Records have no idle times of consumers, so a consumer counts as seen `now`. */
-function fromStreamItem(item: StreamItem, now: number): RdbStreamItem {
-  const { kind } = item;
-  switch (kind) {
-    case 'entry':
-      return { kind, id: toId(item.id), fields: item.fields.map(fromJsonBytes) };
-    case 'counters':
-      return {
-        kind,
-        lastId: toId(item.lastId),
-        entriesAdded: BigInt(item.entriesAdded),
-        maxDeletedId: toId(item.maxDeletedId),
-      };
-    case 'group':
-      return {
-        kind,
-        name: toByteKey(fromJsonBytes(item.group)),
-        lastDeliveredId: toId(item.lastDeliveredId),
-        entriesRead: item.entriesRead === null ? null : BigInt(item.entriesRead),
-      };
-    case 'consumer':
-      return { kind, name: toByteKey(fromJsonBytes(item.consumer)), seenAt: now, activeAt: null };
-    case 'pending':
-      return {
-        kind,
-        consumer: toByteKey(fromJsonBytes(item.consumer)),
-        id: toId(item.id),
-        deliveredAt: parseTime(item.deliveredAt),
-        deliveryCount: BigInt(item.deliveryCount),
-      };
-  }
-}
-
-function toItems(record: KeyRecord): RdbItems[keyof RdbItems][] {
-  switch (record.type) {
-    case 'string':
-      return [decodeBytesField('value', record.value, record.valueBase64)];
-    case 'ReJSON-RL':
-      return [fromJsonBytes(record.value)];
-    case 'list':
-    case 'set':
-      return record.value.map(fromJsonBytes);
-    case 'zset':
-      return record.value.map(({ member, score }) => ({
-        member: fromJsonBytes(member),
-        score: typeof score === 'number' ? score : score === 'inf' ? Infinity : -Infinity,
-      }));
-    case 'hash':
-      return record.value.map(({ field, value, expiresAt }) => ({
-        field: fromJsonBytes(field),
-        value: fromJsonBytes(value),
-        expiresAt: expiresAt ? parseTime(expiresAt) : null,
-      }));
-    case 'stream':
-      return record.value.map((item) => fromStreamItem(item, Date.now()));
-  }
-}
+const toItems = (record: KeyRecord) => valueType(record.type).toRdb(record);
 
 /** @param earlierParts - The key's other records, as JSON in RDB strings. */
 function toValue(last: KeyRecord, earlierParts: SeekableFile | null): RdbValue {

@@ -99,7 +99,7 @@ export type JsonBytes = Static<typeof JsonBytes>;
 export type HashField = Static<typeof HashField>;
 export type StreamItem = Static<typeof StreamItem>;
 export type KeyRecord = Static<(typeof RECORD_SCHEMAS)[keyof typeof RECORD_SCHEMAS]>;
-export type CollectionRecord = Exclude<KeyRecord, { type: 'string' | 'ReJSON-RL' }>;
+type CollectionRecord = Exclude<KeyRecord, { type: 'string' | 'ReJSON-RL' }>;
 export type Element = CollectionRecord['value'][number];
 
 /** A record read from a source. The parts of a key are consecutive. */

@@ -8,7 +8,7 @@ import { bytesField } from '../../api/kv-json.js';
 import { MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { toPairs } from '../../api/reply.js';
 import { SLOTS } from '../../shard/slot.js';
-import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
+import { readKeys } from './key-reader.js';
 import { moduleOmission, OMISSIONS } from './omissions.js';
 import {
   CHUNK_BYTES,
@@ -19,6 +19,7 @@ import {
   type SourceRecord,
   withContext,
 } from './records.js';
+import type { Call, KeyInfo, SourceDatabase } from './source-key.js';
 
 export interface RedisUrl {
   readonly host: string;

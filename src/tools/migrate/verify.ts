@@ -25,9 +25,8 @@ import {
   reachableSource,
   readCheckpoint,
 } from './checkpoint.js';
-import { compareKey, type DifferenceKind, digestKey, type KeyCopy } from './compare-key.js';
+import { compareKey, digestIfStream } from './compare-key.js';
 import { clusterDatabase, scanCluster } from './export.js';
-import type { KeyInfo, SourceDatabase } from './key-reader.js';
 import { readLibraries } from './libraries.js';
 import { CHUNK_ITEMS, type KeyName, lazyChunks, type Totals } from './records.js';
 import {
@@ -44,7 +43,9 @@ import {
   unsupportedReason,
   withRedis,
 } from './redis-source.js';
+import type { KeyInfo, SourceDatabase } from './source-key.js';
 import { ifAllowed } from './target.js';
+import type { DifferenceKind, KeyCopy } from './types/value-type.js';
 
 const MAX_DIFFERENCES = 1000;
 const MAX_CHANGING_KEYS_LISTED = 20;
@@ -119,10 +120,7 @@ class SourceConnections {
     const server = await this.to(this.#owners[keySlot(key)] as RedisMaster, lane);
     await server?.call('WATCH', key);
     // WATCH does not notice the commands of consumer groups.
-    const digestStream = () =>
-      unlessReplaced(
-        this.inspect(key, lane).then((copy) => (copy?.type === 'stream' ? digestKey(copy) : null)),
-      );
+    const digestStream = () => unlessReplaced(this.inspect(key, lane).then(digestIfStream));
     const before = await digestStream();
     return async () => {
       const after = await digestStream();

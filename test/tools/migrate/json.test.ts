@@ -4,10 +4,11 @@ import type { RkvError } from '../../../src/api/errors.js';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { encodeLength } from '../../../src/kv/encodings/rdb-strings.js';
-import { compareKey, type KeyCopy } from '../../../src/tools/migrate/compare-key.js';
+import { compareKey } from '../../../src/tools/migrate/compare-key.js';
 import { checkRecords, importRecords } from '../../../src/tools/migrate/import.js';
-import type { Call } from '../../../src/tools/migrate/key-reader.js';
 import { readRdb } from '../../../src/tools/migrate/rdb-file.js';
+import type { Call } from '../../../src/tools/migrate/source-key.js';
+import type { KeyCopy } from '../../../src/tools/migrate/types/value-type.js';
 import { longBudget, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { oldPayload } from './old-rdb.js';
 

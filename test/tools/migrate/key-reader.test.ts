@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { type Call, readKeys } from '../../../src/tools/migrate/key-reader.js';
+import { readKeys } from '../../../src/tools/migrate/key-reader.js';
+import type { Call } from '../../../src/tools/migrate/source-key.js';
 import { command, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 
 it('fails instead of truncating a long string that is deleted between its parts', async () => {

@@ -3,7 +3,7 @@
  * narrowest type that holds them, and may print only the digits that identify an element within that
  * type: 299.8 for the 16-bit 299.75. An RDB file and the replication stream have the exact value.
  */
-import type { JsonNode } from '../../kv/json/node.js';
+import type { JsonNode } from '../../../kv/json/node.js';
 
 /** bfloat16, and IEEE 754 half and single precision. */
 const PACKED_FLOATS = [

@@ -1,0 +1,99 @@
+/** Reads a stream and its consumer groups from a server. */
+import { toPairs } from '../../../api/reply.js';
+import { formatId, MAX_ID, parseId } from '../../../kv/types/stream-id.js';
+import { OMISSIONS } from '../omissions.js';
+import { type StreamItem, toJsonBytes } from '../records.js';
+import type { SourceKey } from '../source-key.js';
+
+/** Decodes a map, which is flat in RESP2 and a list of pairs in rkv's client. */
+const toProperties = (reply: unknown[]): Record<string, unknown> =>
+  Object.fromEntries(Array.isArray(reply[0]) ? (reply as [Buffer, unknown][]) : toPairs(reply));
+
+/** Pages through rows that start with a stream ID. Exclusive ranges would need Redis 6.2. */
+async function* byId<Row extends [Buffer, ...unknown[]]>(
+  source: SourceKey,
+  request: (start: Buffer, count: number) => Promise<Row[]>,
+): AsyncGenerator<Row[]> {
+  for (let start = 0n; start <= MAX_ID; ) {
+    const { page, count } = await source.fetch((size) =>
+      request(Buffer.from(formatId(start)), size),
+    );
+    yield page;
+    if (page.length < count) return;
+    start = parseId((page.at(-1) as Row)[0]) + 1n;
+  }
+}
+
+export async function* readStream(source: SourceKey): AsyncGenerator<StreamItem[]> {
+  const { call } = source.server;
+  const { key } = source.info;
+  let length = 0;
+  for await (const entries of byId<[Buffer, Buffer[]]>(source, (start, count) =>
+    call('XRANGE', key, start, '+', 'COUNT', count),
+  )) {
+    length += entries.length;
+    yield entries.map(([id, fields]) => ({
+      kind: 'entry',
+      id: id.toString(),
+      fields: fields.map(toJsonBytes),
+    }));
+  }
+  try {
+    // Read after the entries, so that the counters cover all of them.
+    const info = toProperties(await call('XINFO', 'STREAM', key));
+    if (Number(info['pids-tracked']) > 0) source.server.onOmitted?.(OMISSIONS.producers);
+    const entriesAdded = Number(info['entries-added'] ?? length);
+    yield [
+      {
+        kind: 'counters',
+        lastId: String(info['last-generated-id']),
+        entriesAdded,
+        maxDeletedId: String(info['max-deleted-entry-id'] ?? '0-0'),
+      },
+    ];
+    for (const group of await call<unknown[][]>('XINFO', 'GROUPS', key))
+      yield* readGroup(source, toProperties(group), entriesAdded);
+  } catch (error) {
+    // The stream may expire while it is being read.
+    if ((await call<number>('EXISTS', key)) === 1) throw error;
+  }
+}
+
+async function* readGroup(
+  source: SourceKey,
+  info: Record<string, unknown>,
+  entriesAdded: number,
+): AsyncGenerator<StreamItem[]> {
+  const { call } = source.server;
+  const { key } = source.info;
+  const name = info.name as Buffer;
+  const group = toJsonBytes(name);
+  const entriesRead = Number(info['entries-read'] ?? Infinity);
+  yield [
+    {
+      kind: 'group',
+      group,
+      lastDeliveredId: String(info['last-delivered-id']),
+      // The group may have read entries that were added after the counters were read.
+      entriesRead: entriesRead > entriesAdded ? null : entriesRead,
+    },
+  ];
+  const consumers = await call<unknown[][]>('XINFO', 'CONSUMERS', key, name);
+  yield consumers.map((consumer) => ({
+    kind: 'consumer',
+    group,
+    consumer: toJsonBytes(toProperties(consumer).name as Buffer),
+  }));
+  for await (const entries of byId<[Buffer, Buffer, number, number]>(source, (start, count) =>
+    call('XPENDING', key, name, start, '+', count),
+  )) {
+    yield entries.map(([id, consumer, idleMs, deliveryCount]) => ({
+      kind: 'pending',
+      group,
+      consumer: toJsonBytes(consumer),
+      id: id.toString(),
+      deliveredAt: new Date(Date.now() - idleMs).toISOString(),
+      deliveryCount: Number(deliveryCount),
+    }));
+  }
+}
