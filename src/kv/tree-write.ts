@@ -36,9 +36,8 @@ export function openTree(
   ref: KeyRef,
   onRead?: (page: Page) => void,
 ): { readonly tree: Tree; readonly header: Uint8Array } {
-  const meta = source.meta(ref);
-  const treeRef = { bucket: ref.bucket, id: must(meta?.tree, 'the tree of a key').id };
-  const { root, header } = meta?.decoded ?? decodeTreeValue(source.value(ref));
+  const treeRef = { bucket: ref.bucket, id: treeIdOf(source, ref) };
+  const { root, header } = decodeTreeValue(source.value(ref));
   const tree: Tree = new Tree(root, (pageRef) => {
     const page = source.page(treeRef, pageRef, tree);
     onRead?.(page);

@@ -8,7 +8,6 @@ import type { RequestId } from '../../api/request.js';
 import { NameMap } from '../../common/map-key.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { BucketReply, WriteBatch } from '../entry/types.js';
-import type { SourceKey } from '../handler/source.js';
 import { NONE } from '../handler/txn.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/table.js';
@@ -17,7 +16,7 @@ import { type SelectorId, SelectorIndex } from '../watch/selector.js';
 import { TimestampCache } from './timestamp-cache.js';
 
 /** A deleted key has type `NONE`. */
-export type ProposedKey = Omit<KeyRecord, 'flags' | 'created' | 'crc'> & Pick<SourceKey, 'decoded'>;
+export type ProposedKey = Omit<KeyRecord, 'flags' | 'created' | 'crc'>;
 
 interface ProposedVersion extends ProposedKey {
   /** The shard revision of the last write that WATCH counts as a change. */
@@ -90,7 +89,6 @@ export class ProposedState {
         size: value.length,
         tree: result?.stats ?? null,
         value,
-        decoded: result && { root: result.change.root, header: write.value },
         batchRevision: revision,
         changedAt:
           expiredRevision === undefined

@@ -12,7 +12,7 @@ import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
-import type { Page, PageRef, TreeValue } from '../../storage/tree/page.js';
+import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Tree } from '../../storage/tree/tree.js';
 import type { GroupRequest, Request } from '../request.js';
 import { leafBytesFor, PendingPages, toTreeResult } from '../tree-write.js';
@@ -107,7 +107,6 @@ class WrittenKey implements SourceKey {
   readonly size: number;
   readonly tree: TreeStats | null;
   readonly value: Uint8Array;
-  readonly decoded: TreeValue | undefined;
   readonly #source: TxnSource;
   readonly #revisionOffset: number;
 
@@ -117,14 +116,12 @@ class WrittenKey implements SourceKey {
     mutation: Exclude<Mutation, { kind: 'delete' }>,
     value: Uint8Array,
     tree: TreeStats | null,
-    decoded?: TreeValue,
   ) {
     this.type = mutation.kind === 'tree' ? mutation.type : STRING;
     this.expiresAt = mutation.expiresAt;
     this.size = value.length;
     this.tree = tree;
     this.value = value;
-    this.decoded = decoded;
     this.#source = source;
     this.#revisionOffset = offset;
   }
@@ -227,7 +224,6 @@ class GroupOverlay implements TxnSource {
         : ({ kind: 'key', ref: mutation.base } as const);
     const result = toTreeResult(this, { ...mutation, base }, header, change);
     this.#pages.add(ref.bucket, result);
-    const decoded = { root: result.change.root, header };
-    return new WrittenKey(this.#source, offset, mutation, result.value, result.stats, decoded);
+    return new WrittenKey(this.#source, offset, mutation, result.value, result.stats);
   }
 }

@@ -5,14 +5,14 @@ import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
-import type { Page, PageRef, TreeValue } from '../../storage/tree/page.js';
+import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Tree, TreeChange, TreeEdit } from '../../storage/tree/tree.js';
 import { editBytes, patchBytes } from '../entry/edits.js';
 import type { Audience } from './txn.js';
 
 /** Provides the pages of collections and chunked strings. */
 export interface TreeSource {
-  meta(ref: KeyRef): Pick<SourceKey, 'tree' | 'decoded'> | null;
+  meta(ref: KeyRef): { readonly tree: TreeStats | null } | null;
   /** The stored value of an existing key: a string, or the result of `encodeTreeValue`. */
   value(ref: KeyRef): Uint8Array;
   /** Frees a string, which is fetched again if it is needed. */
@@ -29,8 +29,6 @@ export interface SourceKey {
   /** Length of the stored value. */
   readonly size: number;
   readonly tree: TreeStats | null;
-  /** The value of a tree's key, if a write that is not yet applied has left it in decoded form. */
-  readonly decoded?: TreeValue | undefined;
 }
 
 /** The earliest time at which the key or one of its elements may expire. */

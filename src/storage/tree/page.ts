@@ -330,13 +330,8 @@ export function encodeTreeValue(root: TreeRoot, header: Uint8Array = EMPTY_BYTES
   return out.finish();
 }
 
-export interface TreeValue {
-  readonly root: TreeRoot;
-  readonly header: Uint8Array;
-}
-
 /** The header is a view into `value`. Throws `MalformedRecord`. */
-export function decodeTreeValue(value: Uint8Array): TreeValue {
+export function decodeTreeValue(value: Uint8Array): { root: TreeRoot; header: Uint8Array } {
   const reader = new ByteReader(value);
   const count = reader.varint();
   const bytes = reader.varint();
