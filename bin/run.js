@@ -1,7 +1,5 @@
-#!/bin/sh
-// 2>/dev/null; exec node -- "$0" "$@"
-//
-// Entry point of the built package. The shell runs only the line above (ADR 61).
+#!/usr/bin/env node
+// Entry point of the built package.
 //
 // `serve` re-executes itself if UV_THREADPOOL_SIZE is unset, because libuv reads it before any
 // module runs. It then also sets two limits that the memory budget relies on. With one glibc arena

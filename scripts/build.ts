@@ -6,7 +6,6 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { writeExecutable } from './build/executable.js';
 import { isFresh, removeStamp, writeStamp } from './build/stamp.js';
 import { parseOptions } from './lib/options.js';
 import { listFiles, ROOT } from './lib/paths.js';
@@ -65,7 +64,6 @@ if (!flags['if-stale'] || lacksPatch || !isFresh(ROOT)) {
   await bundleDashboard();
   const { buildClassicLevel } = await import('./build/classic-level.js');
   await buildClassicLevel(requiresPatch);
-  writeExecutable();
   await writeManifest();
   writeStamp(ROOT);
 }

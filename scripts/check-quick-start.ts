@@ -50,7 +50,7 @@ const PROJECT = {
 const run = execa({ stdin: 'ignore', timeout: 2 * TIMEOUT_MS });
 /** Uses the shebang, except on Windows, which has none. */
 const spawnRkv = (...args: string[]) =>
-  process.platform === 'win32' ? run(process.execPath, ['--', BIN, ...args]) : run(BIN, args);
+  process.platform === 'win32' ? run(process.execPath, [BIN, ...args]) : run(BIN, args);
 const rkv = async (...args: string[]) => (await spawnRkv(...args)).stdout;
 const request = (...args: string[]) => rkv(...args, REQUEST_TIMEOUT);
 const cluster = async (...args: string[]): Promise<ClusterView> =>
@@ -71,7 +71,7 @@ const waitUntilGone = (pids: number[]) =>
   waitFor(`the processes ${pids} to exit`, () => !pids.some(isRunning));
 
 async function up(): Promise<void> {
-  const view = await cluster('up', '-n', '3', '-d', '--ports=auto', '--env-file', 'rkv.env', WAIT);
+  const view = await cluster('up', '-n', '3', '-d', '--ports=auto', '--write-env=rkv.env', WAIT);
   assert.equal(view.nodes.filter(({ state }) => state === 'up').length, 3);
   assert.match(readFileSync('rkv.env', 'utf8'), /^RKV_ENDPOINTS=127/m);
   assert.equal(await request('set', 'user:1', 'ann'), 'OK');

@@ -37,8 +37,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
       description: 'File to create when the cluster is ready and remove when it stops',
     }),
     'write-env': Flags.string({
-      // Node.js looks for --env-file even among a script's arguments, and exits if the file is missing.
-      aliases: ['env-file'],
+      // Not --env-file, which Node.js takes for itself even among a script's arguments.
       description:
         'File to write RKV_CLUSTER, RKV_ENDPOINTS and REDIS_CLUSTER_NODES to, as NAME=value lines',
     }),

@@ -25,4 +25,4 @@ PATH=$applets:$PATH
 
 cd "$(dirname "$0")/../.."
 npm run check:quick-start
-RKV=dist/bin/Rkv.js sh test/smoke.sh
+RKV=bin/run.js sh test/smoke.sh

@@ -41,10 +41,9 @@ describe('cluster up', () => {
   it('writes a ready file and an env file, also when the cluster runs already', async () => {
     const name = sandbox.newName();
     // These paths are relative to the working directory, not the cluster directory.
-    const files = ['--ready-file', 'r', '--env-file', 'e', '--data-dir', 'data'];
+    const files = ['--ready-file', 'r', '--write-env', 'e', '--data-dir', 'data'];
     const cwd = sandbox.path();
     for (const _time of ['the first', 'the second']) {
-      // Execute the script directly, because `node` 20 would consume --env-file.
       const up = await promisify(execFile)(
         relative(cwd, join(PROJECT, 'bin', 'run.js')),
         ['cluster', 'up', '-n', '1', '-d', '--name', name, ...files],

@@ -63,6 +63,12 @@ describe('package-lock.json', () => {
   });
 });
 
+// A shell in between would drop environment variables with names such as `a.b`.
+it('has one executable, which Node.js runs directly', () => {
+  expect(manifest.bin).toEqual({ rkv: './bin/run.js' });
+  expect(readFileSync(join(ROOT, manifest.bin.rkv), 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/);
+});
+
 it('ships the classic-level version that ADR 19 depends on', () => {
   expect(manifest.bundleDependencies).toContain('level');
   const copies = packages.filter(([path]) => packageName(path) === 'classic-level');
@@ -75,7 +81,8 @@ it('installs no AWS SDK for users, since its version ranges admit releases that 
   expect(sdk.filter(([, entry]) => !entry.dev)).toEqual([]);
 });
 
-// npm 11 warns about every install script that it would have to run, including `prepare`.
+// npm 11 warns about every install script that it would have to run, including `prepare`. The gRPC
+// packages are bundled for this reason: they need protobufjs 7, which has a `postinstall` script.
 it('leaves no script for the installation of the package to run', () => {
   const scripted = packages.filter(([, entry]) => entry.hasInstallScript && !entry.dev);
   expect(scripted.filter(([, entry]) => !entry.inBundle).map(([path]) => path)).toEqual([]);
