@@ -1,5 +1,5 @@
 # Every public option of `rkv serve` with its default. Do not edit: this file is generated from
-# src/config/specs.ts by `npm run gen:docs`.
+# src/config/specs.ts by `npm run gen docs`.
 #
 # The same keys are valid under `options:` in a cluster file. Precedence: file < environment < flag.
 # Immutable options are fixed when the data directory is created.

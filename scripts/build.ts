@@ -2,11 +2,13 @@
  * `npm run build`: generates the protobuf code, compiles src/ and commands/ into dist/, bundles the
  * CLI, builds the patched LevelDB and writes the oclif manifest. Build tools are imported lazily
  * because `npm test` runs this script, with `--if-stale`, every time.
+ *
+ * The compiler is incremental. The bundles are always written anew.
  */
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { isFresh, removeStamp, writeStamp } from './build/stamp.js';
+import { hashInputs, isFresh, isReusable, removeStamp, writeStamp } from './build/stamp.js';
 import { parseOptions } from './lib/options.js';
 import { listFiles, ROOT } from './lib/paths.js';
 
@@ -22,6 +24,7 @@ const flags = parseOptions('npm run build -- [--if-stale] [--skip-type-check] [-
 
 function compile(): void {
   const args = [join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', join(ROOT, 'tsconfig.json')];
+  args.push('--incremental', '--tsBuildInfoFile', join(DIST, 'build.tsbuildinfo'));
   if (flags['skip-type-check']) args.push('--noCheck');
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
   if (status !== 0) process.exit(1);
@@ -53,17 +56,19 @@ async function writeManifest(): Promise<void> {
 const requiresPatch = flags['require-patch'] === true;
 const lacksPatch = requiresPatch && !existsSync(join(DIST, 'classic-level'));
 if (!flags['if-stale'] || lacksPatch || !isFresh(ROOT)) {
-  removeStamp(ROOT);
+  // The compiler skips an unchanged source without looking at its output, which may be damaged.
+  if (isReusable(ROOT)) removeStamp(ROOT);
+  else rmSync(DIST, { recursive: true, force: true });
   await import('./gen-proto.js');
+  const inputs = hashInputs(ROOT);
   compile();
   cpSync(join(ROOT, GENERATED), join(DIST, GENERATED), { recursive: true });
   removeOrphanedOutputs();
-  const { bundleCli, bundleCommonJs } = await import('./build/bundle.js');
-  await Promise.all([bundleCli(), bundleCommonJs()]);
+  const { bundleCli, bundleCommonJs, bundleFastCommands } = await import('./build/bundle.js');
   const { bundleDashboard } = await import('./build/dashboard.js');
-  await bundleDashboard();
   const { buildClassicLevel } = await import('./build/classic-level.js');
+  await Promise.all([bundleCli(), bundleFastCommands(), bundleCommonJs(), bundleDashboard()]);
   await buildClassicLevel(requiresPatch);
   await writeManifest();
-  writeStamp(ROOT);
+  writeStamp(ROOT, inputs);
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run check:quick-start`: does what a new user does with a built checkout, on any platform.
+ * `npm run check quick-start`: does what a new user does with a built checkout, on any platform.
  * It needs only Node.js and npm. The timeouts allow for emulators.
  */
 import assert from 'node:assert/strict';
@@ -14,7 +14,7 @@ import { ROOT } from './lib/paths.js';
 import { killPid, timeMs, waitFor } from './lib/process.js';
 import { runMain } from './lib/scope.js';
 
-const USAGE = 'npm run check:quick-start -- [--only STEP,...] [--list]';
+const USAGE = 'npm run check quick-start -- [--only STEP,...] [--list]';
 const flags = parseOptions(USAGE, { only: { type: 'string' }, list: { type: 'boolean' } });
 
 const BIN = join(ROOT, 'bin', 'run.js');

@@ -1,5 +1,5 @@
 /**
- * `npm run check:release`: runs the checks that a release needs, except those that have already passed
+ * `npm run check release`: runs the checks that a release needs, except those that have already passed
  * on the same content. Exits with 0 once all have passed, with 1 if any has failed, and with 3 if some
  * remain.
  *
@@ -13,7 +13,7 @@ import { listChecks } from './release/checks.js';
 import { runChecks } from './release/runner.js';
 
 const USAGE =
-  'npm run check:release -- [--only NAME,...] [--minutes N] [--dir DIR] [--status | --list]';
+  'npm run check release -- [--only NAME,...] [--minutes N] [--dir DIR] [--status | --list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string' },
   minutes: { type: 'string' },

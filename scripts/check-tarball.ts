@@ -1,5 +1,5 @@
 /**
- * `npm run check:tarball`: installs the package outside the repository and uses it, to find files
+ * `npm run check tarball`: installs the package outside the repository and uses it, to find files
  * and dependencies that only a checkout has. Packs this tree unless `--package` names a tarball.
  * Then it renames the package, as the release does, and uses it with Jest, Yarn and pnpm.
  *
@@ -16,7 +16,7 @@ import { ROOT } from './lib/paths.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { checkConsumers } from './release/consumers.js';
 
-const USAGE = 'npm run check:tarball -- [--package FILE] [--no-compiler-from build|install]';
+const USAGE = 'npm run check tarball -- [--package FILE] [--no-compiler-from build|install]';
 const flags = parseOptions(USAGE, {
   package: { type: 'string' },
   'no-compiler-from': { type: 'string' },

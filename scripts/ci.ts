@@ -58,10 +58,10 @@ async function runTier(env: NodeJS.ProcessEnv, tier: string, ...filters: string[
     fileTimes.push({ path: relative('.', name), seconds: (endTime - startTime) / 1000 });
 }
 
-const checks = ['check:types', 'check:lint', 'check:unused'].map((check) => npmRun({}, check));
+const checks = npmRun({}, 'check');
 // The smoke test leaves much CPU to the checks.
 await runTier({}, 'test', SMOKE_TEST);
-for (const ok of await Promise.all(checks)) totals[ok ? 'passed' : 'failed'] += 1;
+totals[(await checks) ? 'passed' : 'failed'] += 1;
 await runTier(withNode(newestDir), 'test');
 // This tier starts thousands of processes, which all compile the same modules.
 const NODE_COMPILE_CACHE = join(reportDir, 'compile-cache');

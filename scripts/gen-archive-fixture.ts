@@ -1,4 +1,4 @@
-/** `npm run gen:archive-fixture`: writes an archive of the current format, which all later versions must read. */
+/** `npm run gen archive-fixture`: writes an archive of the current format, which all later versions must read. */
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ARCHIVE_FORMAT } from '../src/tools/archive/segment.js';
@@ -7,7 +7,7 @@ import { TempCluster } from './lib/cluster.js';
 import { parseOptions } from './lib/options.js';
 import { runMain } from './lib/scope.js';
 
-parseOptions('npm run gen:archive-fixture', {});
+parseOptions('npm run gen archive-fixture', {});
 
 await runMain(async (scope) => {
   // Larger than the pages into which a replay loads the full backup.

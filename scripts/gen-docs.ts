@@ -1,4 +1,4 @@
-/** `npm run gen:docs`: regenerates the reference pages and configs/reference.yaml. */
+/** `npm run gen docs`: regenerates the reference pages and configs/reference.yaml. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { GENERATED_FILES } from './docs/generated-files.js';

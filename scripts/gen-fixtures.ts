@@ -1,5 +1,5 @@
 /**
- * `npm run gen:fixtures`: writes test/fixtures/VERSION, which all later versions must read. It holds
+ * `npm run gen fixtures`: writes test/fixtures/VERSION, which all later versions must read. It holds
  * the data directory of a killed node, a backup, a watch token and the expected replies.
  */
 import assert from 'node:assert/strict';
@@ -27,7 +27,7 @@ import { parseOptions } from './lib/options.js';
 import { listFiles, ROOT } from './lib/paths.js';
 import { waitFor } from './lib/process.js';
 
-parseOptions('npm run gen:fixtures', {});
+parseOptions('npm run gen fixtures', {});
 
 const RUN = join(ROOT, 'bin/run.js');
 const CLOCK_SHIFT_MS = Date.UTC(2025, 0, 1) - Date.now();

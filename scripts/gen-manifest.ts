@@ -1,4 +1,4 @@
-/** `npm run gen:manifest`: regenerates configs/kubernetes/rkv.yaml. */
+/** `npm run gen manifest`: regenerates configs/kubernetes/rkv.yaml. */
 import { writeFileSync } from 'node:fs';
 import { MANIFEST, renderManifest } from './lib/manifest.js';
 

@@ -1,5 +1,5 @@
 /**
- * `npm run gen:proto`: generates src/rpc/codec/generated from proto/, unless it is up to date.
+ * `npm run gen proto`: generates src/rpc/codec/generated from proto/, unless it is up to date.
  * The output is not committed. The build and the type check run this script first.
  *
  * The generated modules use a wrapper around the protobufjs runtime that decodes 64-bit fields as

@@ -1,4 +1,7 @@
-/** Retakes docs/images/dashboard.png from a temporary cluster under load. Needs `chromium`. */
+/**
+ * `npm run gen screenshot`: retakes docs/images/dashboard.png from a temporary cluster under load.
+ * Needs `chromium`.
+ */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -38,7 +38,7 @@ jobs:
       - run: docker exec test npm ci
       - run: docker exec test npm run build -- --if-stale --require-patch
       - run: docker exec test npx vitest run test/storage/engine
-      - run: docker exec test npm run check:quick-start
+      - run: docker exec test npm run check quick-start
       - uses: actions/upload-artifact@v4
         with:
           name: leveldb-${{ matrix.arch }}-${{ matrix.libc }}
@@ -64,7 +64,7 @@ jobs:
         with:
           node-version: '24'
       - run: npm ci
-      - run: npm run check:quick-start
+      - run: npm run check quick-start
       - run: npm test
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()

@@ -65,7 +65,7 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           name: package
-      - run: npm ci && npm run check:tarball -- --package rkv-*.tgz
+      - run: npm ci && npm run check tarball -- --package rkv-*.tgz
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:

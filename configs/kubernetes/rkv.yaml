@@ -1,4 +1,4 @@
-# Generated from configs/helm/rkv by `npm run gen:manifest`.
+# Generated from configs/helm/rkv by `npm run gen manifest`.
 # Three nodes in the namespace rkv. Create the Secrets first; see docs/guide/kubernetes.md.
 ---
 # Source: rkv/templates/network-policy.yaml

@@ -81,7 +81,6 @@ export async function bundleCli(): Promise<void> {
     logLevel: 'warning',
   });
   writeLicenses('dist/chunks', Object.keys(metafile.inputs));
-  await bundleFastCommands();
 }
 
 /**
@@ -131,7 +130,8 @@ function writeLicenses(outdir: string, inputs: readonly string[]): void {
  * Bundles each group of `FAST_COMMANDS` into one CommonJS file, the only form for which Node 20
  * offers V8's code cache. Its modules are evaluated on first use.
  */
-async function bundleFastCommands(): Promise<void> {
+export async function bundleFastCommands(): Promise<void> {
+  rmSync(join(ROOT, 'dist/fast'), { recursive: true, force: true });
   for (const [bundle, names] of Object.entries(FAST_COMMANDS)) {
     const loaders = names.map(
       (name) => `'${name}': () => import('./commands/${name.replace(' ', '/')}.js')`,

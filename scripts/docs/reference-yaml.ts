@@ -11,7 +11,7 @@ import { OPTION_NAMES, optionSpec } from '../../src/config/specs.js';
 import { formatByteSize } from '../../src/config/units.js';
 
 const HEADER = `# Every public option of \`rkv serve\` with its default. Do not edit: this file is generated from
-# src/config/specs.ts by \`npm run gen:docs\`.
+# src/config/specs.ts by \`npm run gen docs\`.
 #
 # The same keys are valid under \`options:\` in a cluster file. Precedence: file < environment < flag.
 # Immutable options are fixed when the data directory is created.

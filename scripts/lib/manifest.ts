@@ -6,7 +6,7 @@ import { ROOT } from './paths.js';
 export const CHART = join(ROOT, 'configs/helm/rkv');
 export const MANIFEST = join(ROOT, 'configs/kubernetes/rkv.yaml');
 
-const HEADER = `# Generated from configs/helm/rkv by \`npm run gen:manifest\`.
+const HEADER = `# Generated from configs/helm/rkv by \`npm run gen manifest\`.
 # Three nodes in the namespace rkv. Create the Secrets first; see docs/guide/kubernetes.md.
 `;
 

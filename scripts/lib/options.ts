@@ -43,3 +43,18 @@ export function selectByName<T extends { readonly name: string }>(
         exitWithUsage(usage, `Unknown scenario '${name}'. Use --list to see the scenarios.`),
     );
 }
+
+/**
+ * Removes the first argument from `process.argv`, so that the script that it selects can parse the
+ * others. Prints `usage` and exits unless that argument is one of `names`.
+ */
+export function takeSubcommand(usage: string, names: readonly string[]): string {
+  const name = process.argv[2];
+  if (name === undefined || name.startsWith('-')) {
+    parseOptions(usage, {});
+    exitWithUsage(usage, 'The name is missing.');
+  }
+  if (!names.includes(name)) exitWithUsage(usage, `Unknown name '${name}'.`);
+  process.argv.splice(2, 1);
+  return name;
+}

@@ -24,5 +24,5 @@ PATH=$applets:$PATH
 [ $# = 0 ] || exec "$@"
 
 cd "$(dirname "$0")/../.."
-npm run check:quick-start
+npm run check quick-start
 RKV=bin/run.js sh test/smoke.sh

@@ -9,7 +9,7 @@ set -eu
 
 mkdir -p "${1:?usage: wine.sh DIR [COMMAND]}"
 dir=$(cd "$1" && pwd)
-command=${2:-npm ci && npm run check:quick-start}
+command=${2:-npm ci && npm run check quick-start}
 root=$(cd "$(dirname "$0")/../.." && pwd)
 # On drive Z:, programs would see the host's /proc and /tmp.
 drive=$dir/prefix/drive_c

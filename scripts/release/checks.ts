@@ -50,10 +50,10 @@ const tiers = (): Check[] => [
 ];
 
 const tarballs = (): Check[] => [
-  { name: 'tarball/with-compiler', command: 'npm run check:tarball' },
+  { name: 'tarball/with-compiler', command: 'npm run check tarball' },
   ...['install', 'build'].map((step) => ({
     name: `tarball/${step}-without-compiler`,
-    command: `npm run check:tarball -- --no-compiler-from ${step}`,
+    command: `npm run check tarball -- --no-compiler-from ${step}`,
   })),
 ];
 

@@ -1,4 +1,4 @@
-/** The part of `check:tarball` that uses the package under an alias, with Jest, Yarn and pnpm. */
+/** The part of `npm run check tarball` that uses the package under an alias, with Jest, Yarn and pnpm. */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

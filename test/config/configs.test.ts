@@ -12,7 +12,7 @@ const files = readdirSync(CONFIGS).filter((name) => name.endsWith('.yaml'));
 const SERVER_FILES = ['reference.yaml', 'server.yaml'];
 
 describe('configs', () => {
-  it('reference.yaml matches the option specs (regenerate with npm run gen:docs)', async () => {
+  it('reference.yaml matches the option specs (regenerate with npm run gen docs)', async () => {
     expect(readFileSync(join(CONFIGS, 'reference.yaml'), 'utf8')).toBe(renderReference());
     const { options } = await loadOptions({ file: join(CONFIGS, 'reference.yaml') });
     expect(options).toEqual(defaultOptions());

@@ -3,5 +3,5 @@ import { GENERATED_FILES } from '../../scripts/docs/generated-files.js';
 import { read } from './pages.js';
 
 it.each(Object.entries(GENERATED_FILES))('%s is up to date', async (file, render) => {
-  expect(read(file), 'run `npm run gen:docs`').toBe(await render());
+  expect(read(file), 'run `npm run gen docs`').toBe(await render());
 });

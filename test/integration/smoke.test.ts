@@ -22,6 +22,6 @@ it('sh test/smoke.sh exits 0 and leaves nothing behind', { timeout: 200_000 }, a
 });
 
 it.runIf(IS_WINDOWS)('the quick start passes', { timeout: 600_000 }, async () => {
-  const { stdout } = await execa({ cwd: PROJECT })`npm run check:quick-start`;
+  const { stdout } = await execa({ cwd: PROJECT })`npm run check quick-start`;
   expect(stdout).toContain('Passed on win32');
 });

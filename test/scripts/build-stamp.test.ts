@@ -2,7 +2,13 @@ import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { isFresh, removeStamp, writeStamp } from '../../scripts/build/stamp.js';
+import {
+  hashInputs,
+  isFresh,
+  isReusable,
+  removeStamp,
+  writeStamp,
+} from '../../scripts/build/stamp.js';
 
 let root: string;
 const write = (path: string, text: string): void => {
@@ -26,10 +32,26 @@ it.each<[string, () => void]>([
   ['editing a source file', () => write('src/a.ts', 'b')],
   ['adding a source file', () => write('src/b.ts', '')],
   ['deleting a source file', () => rmSync(join(root, 'src/a.ts'))],
+])('is stale but reusable after %s', (_, change) => {
+  change();
+  expect([isFresh(root), isReusable(root)]).toEqual([false, true]);
+});
+
+it.each<[string, () => void]>([
+  ['editing an output without changing its size', () => write('dist/a.js', 'b')],
+  ['adding an output', () => write('dist/b.js', '')],
   ['deleting an output', () => rmSync(join(root, 'dist/a.js'))],
   ['deleting dist', () => rmSync(join(root, 'dist'), { recursive: true })],
+  ['changing the options of the compiler', () => write('tsconfig.json', '{}')],
   ['an interrupted build', () => removeStamp(root)],
-])('is stale after %s', (_, change) => {
+])('is neither fresh nor reusable after %s', (_, change) => {
   change();
+  expect([isFresh(root), isReusable(root)]).toEqual([false, false]);
+});
+
+it('is stale if a source file was edited while the build ran', () => {
+  const inputs = hashInputs(root);
+  write('src/a.ts', 'b');
+  writeStamp(root, inputs);
   expect(isFresh(root)).toBe(false);
 });

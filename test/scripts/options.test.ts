@@ -13,6 +13,8 @@ it.each([
   ['zero seeds', ['scripts/sim.ts', '--seeds', '0'], "at least 1, not '0'"],
   ['an unknown benchmark', ['scripts/bench.ts', '--only', 'nope'], "Unknown scenario 'nope'"],
   ['an unknown fault', ['scripts/faults.ts', '--only', 'nope'], "Unknown scenario 'nope'"],
+  ['an unknown check', ['scripts/check.ts', 'nope'], "Unknown name 'nope'"],
+  ['a missing generator', ['scripts/gen.ts'], 'The name is missing'],
 ])('exits with 2 and no stack trace for %s', (_, args, message) => {
   const { status, stdout, stderr } = run(...args);
   expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
@@ -20,6 +22,13 @@ it.each([
     expect.stringContaining(message),
     expect.stringMatching('usage'),
   ]);
+});
+
+it('passes the arguments after the name of a check on to its script', () => {
+  expect(run('scripts/check.ts', 'tarball', '--no-compiler-from', 'x')).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("must be 'build' or 'install', not 'x'"),
+  });
 });
 
 it('--help prints the usage', () => {

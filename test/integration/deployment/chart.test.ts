@@ -27,7 +27,7 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
     await execa`helm lint --strict ${CHART} --set ${EVERYTHING}`;
   });
 
-  it('is the source of the plain manifest (npm run gen:manifest)', async () => {
+  it('is the source of the plain manifest (npm run gen manifest)', async () => {
     const manifest = await renderManifest();
     expect(readFileSync(MANIFEST, 'utf8')).toBe(manifest);
     expect(manifest).toContain(`image: rkv:${RELEASE}\n`);
@@ -88,7 +88,7 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
     expect(policy.spec.ingress[1].from).toEqual([{ podSelector: { matchLabels: labels } }, app]);
   });
 
-  it('has the alerts of configs/monitoring (npm run gen:docs)', async () => {
+  it('has the alerts of configs/monitoring (npm run gen docs)', async () => {
     const alerts = parse(readFileSync(`${CHART}/../../monitoring/alerts.yaml`, 'utf8'));
     expect((await find('PrometheusRule', 'rkv', '--set', EVERYTHING)).spec).toEqual(alerts);
   });

@@ -1,4 +1,4 @@
-# Copied from configs/monitoring/alerts.yaml by `npm run gen:docs`. Do not edit.
+# Copied from configs/monitoring/alerts.yaml by `npm run gen docs`. Do not edit.
 # Prometheus alert rules. Each has an entry in docs/guide/runbook.md.
 groups:
   - name: rkv
