@@ -1,4 +1,6 @@
 # The systems of docs/guide/platforms.md. The release takes its LevelDB binaries from here.
+# Systems on which rkv has never run natively have `continue-on-error`, so their failures are
+# reported but block no release. Remove it for a system once its job passes.
 name: Platforms
 
 on:
@@ -12,6 +14,7 @@ permissions:
 jobs:
   linux:
     runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    continue-on-error: ${{ matrix.arch == 'arm64' }}
     timeout-minutes: 30
     strategy:
       fail-fast: false
@@ -51,7 +54,8 @@ jobs:
 
   checkout:
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 30
+    continue-on-error: true
+    timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
@@ -63,9 +67,13 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: '24'
+      # With these limits, a step that hangs fails before the whole job is canceled.
       - run: npm ci
+        timeout-minutes: 10
       - run: npm run check quick-start
+        timeout-minutes: 10
       - run: npm test
+        timeout-minutes: 20
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:

@@ -1,4 +1,5 @@
 # Builds and checks the package and the image. Only a pushed tag publishes the package; a manual run is a rehearsal.
+# As in platforms.yml, a failure on arm64 is reported but does not block the release.
 name: Release
 
 on:
@@ -41,6 +42,10 @@ jobs:
           cp tested/*.node dist/classic-level
           npm pack --ignore-scripts # The scripts would rebuild dist/.
           for binary in linux-{x64,arm64}-{glibc,musl}.node; do
+            if [[ $binary = *arm64* && ! -e tested/$binary ]]; then
+              echo "::warning::$binary did not pass, so that system will use the stock LevelDB."
+              continue
+            fi
             tar -xzOf rkv-*.tgz "package/dist/classic-level/$binary" | cmp - "tested/$binary"
           done
       - uses: actions/upload-artifact@v4
@@ -51,6 +56,7 @@ jobs:
   install:
     needs: pack
     runs-on: ${{ matrix.os }}
+    continue-on-error: ${{ matrix.os == 'ubuntu-24.04-arm' }}
     strategy:
       matrix:
         os: [ubuntu-latest, ubuntu-24.04-arm]
@@ -73,6 +79,7 @@ jobs:
 
   image:
     runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    continue-on-error: ${{ matrix.arch == 'arm64' }}
     timeout-minutes: 30
     strategy:
       matrix:
