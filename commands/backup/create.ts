@@ -1,5 +1,4 @@
 import { Args, Flags } from '@oclif/core';
-import { followCluster, followFlags } from '../../src/cli/backup-follow.js';
 import { ClientCommand } from '../../src/cli/client-command.js';
 import { exitOnSignal } from '../../src/cli/exit.js';
 import { render, writeStdout } from '../../src/cli/output.js';
@@ -14,29 +13,25 @@ import {
 } from '../../src/cli/transfer.js';
 
 export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
-  static override summary = 'Back up a running cluster to a file, or continuously to an archive';
+  static override summary = 'Back up a running cluster to a file';
   static override description =
     'Saves all databases, loaded scripts, functions, users and idempotency records, but no settings or watch history. ' +
     'The keys of all shards are captured at the same ' +
     'moment, which pauses writes briefly. The file appears only when it is complete. Exits with 7 ' +
     'if it already exists, or if a restore is unfinished. With -, the summary goes to stderr.\n\n' +
-    'With --follow, it keeps running and archives every change in a directory or in S3, so that any recent point can be restored. ' +
-    'It logs to stderr, and continues where it stopped. Exits with 7 if the cluster has another archiver, or the archive another cluster.';
+    'To be able to restore any recent moment, use "rkv backup follow".';
   static override examples = [
     '<%= config.bin %> backup create monday.rkvb',
-    '<%= config.bin %> backup create s3://bucket/rkv --follow',
     'restic backup --stdin-from-command -- <%= config.bin %> backup create - --no-compress',
   ];
   static override args = {
     file: Args.string({
-      description:
-        'File to write, on this machine, or - for stdout. With --follow, a directory or s3:// URL.',
+      description: 'File to write, on this machine, or - for stdout',
       required: true,
     }),
   };
   static override baseFlags = { ...ClientCommand.baseFlags, timeout: transferTimeoutFlag };
   static override flags = {
-    ...followFlags,
     'allow-incomplete': allowIncompleteFlag,
     force: Flags.boolean({ description: 'Replace the file if it exists' }),
     'no-record': Flags.boolean({
@@ -50,15 +45,9 @@ export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
   async run(): Promise<void> {
     const { file } = this.args;
     if (file === '') this.usageError('the file name is empty: is a variable unset?');
-    if (!this.flags.follow) return this.#writeFile(file);
-    if (file === '-') this.usageError('--follow needs a directory or an s3:// URL, not stdout');
-    const options = { timeoutMs: this.timeoutMs, isStructured: this.structured };
-    await this.withClient(({ admin }) => followCluster(admin, file, this.flags, options));
-  }
-
-  async #writeFile(file: string): Promise<void> {
     const isStdout = file === '-';
-    if (file.startsWith('s3://')) this.usageError('an s3:// URL names an archive', 'add --follow');
+    if (file.startsWith('s3://'))
+      this.usageError('an s3:// URL names an archive', `rkv backup follow ${file}`);
     if (isStdout && process.stdout.isTTY)
       this.usageError('a backup is binary; pass a file name or redirect stdout');
     const { createBackup } = await import('../../src/tools/backup/backup.js');

@@ -19,7 +19,7 @@ export function startBackupCommand({ scope, root }: BenchContext, args: readonly
 /** Starts an archiver with the default options, and waits for its full backup. */
 export async function startArchiver(context: BenchContext, endpoint: string) {
   const dir = context.scope.tempDir('archive');
-  const child = startBackupCommand(context, ['create', dir, '--follow', '--endpoints', endpoint]);
+  const child = startBackupCommand(context, ['follow', dir, '--endpoints', endpoint]);
   const exited = once(child, 'exit');
   const chain = async () => {
     const { chains } = await withArchive(dir, listArchive);

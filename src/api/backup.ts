@@ -88,7 +88,7 @@ export const restoreInProgress = (restore: RestoreSummary): RkvError =>
         hint: 'to end it, run rkv import --from URL with --cutover or --abort',
       })
     : new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
-        hint: 'rerun that restore, or discard it with: rkv backup restore --abort',
+        hint: 'rerun that restore, or discard it with: rkv backup abort-restore',
       });
 
 /** Keeps a revision below 2^52, the limit of a restore, until the year 2112. */

@@ -284,7 +284,7 @@ export interface ClusterStatus {
     readonly nextNode: number;
     /** When a backup was last completed, in Unix milliseconds, or 0 if none was. */
     readonly lastBackupAt?: number;
-    /** Present from the first `rkv backup create --follow` until `rkv backup unfollow`. */
+    /** Present from the first `rkv backup follow` until `rkv backup unfollow`. */
     readonly archive?: ArchiveStatus;
     /**
      * The ID of a backup whose restore is unfinished. Until it ends, keys cannot be accessed. It is

@@ -78,7 +78,8 @@ export function listingText(summary: ReturnType<typeof listingSummary>, now: num
     'ITS TIME': ({ before }) => before.time,
   });
   const only = latest.database === null ? '' : ` --database ${latest.database}`;
-  const undo = (id: string) => `rkv backup restore ${archive} --at ${id} --existing keep${only}`;
+  const undo = (id: string) =>
+    `rkv backup restore-keys ${archive} --at ${id} --existing keep${only}`;
   lines.push('', flushTable, '', `to undo the last flush: ${undo(latest.before.id)}`);
   if (beforeLastBurst !== null)
     lines.push(`then, to undo the burst of flushes that it ends: ${undo(beforeLastBurst.id)}`);

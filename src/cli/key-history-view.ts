@@ -87,7 +87,7 @@ function describeUndo(archive: string, changes: readonly KeyChange[], query: His
   const database = change.database ?? query.database;
   const only = database === null ? '' : ` --database ${database}`;
   const flags = `--at ${formatPointId(change.before)} --existing replace${only} --key=${shellWord(key)}`;
-  const command = `rkv backup restore ${shellWord(archive)} ${flags}`;
+  const command = `rkv backup restore-keys ${shellWord(archive)} ${flags}`;
   return ['', `to bring back the key from before ${iso(change.time)}, if it existed: ${command}`];
 }
 

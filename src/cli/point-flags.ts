@@ -1,4 +1,4 @@
-/** The flags of `rkv backup restore` that apply only to an archive. */
+/** The flags of the restore commands that apply only to an archive. */
 import { Flags } from '@oclif/core';
 import { RkvError } from '../api/errors.js';
 import type { PointTarget } from '../tools/archive/find-point.js';
@@ -27,17 +27,6 @@ export const pointFlags = {
       'The last point at or before this ISO 8601 time, which needs a zone, or the point with this ID (default: the latest)',
     helpValue: '<time|id>',
     helpGroup: 'ARCHIVE',
-  }),
-  'to-file': Flags.string({
-    description: 'Save the point as a backup file instead of restoring it. Needs no cluster.',
-    helpValue: '<file>',
-    helpGroup: 'ARCHIVE',
-    exclusive: ['existing', 'dry-run', 'add-users', 'functions', 'no-keys'],
-  }),
-  force: Flags.boolean({
-    description: 'With --to-file, replace the file if it exists',
-    helpGroup: 'ARCHIVE',
-    dependsOn: ['to-file'],
   }),
   'scratch-dir': Flags.string({
     description:

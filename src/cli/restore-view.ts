@@ -8,7 +8,7 @@ import { count, describeBackup } from './transfer.js';
 export interface RestoreReport {
   readonly kind: 'full' | 'online';
   readonly dryRun: boolean;
-  /** Null for a full restore, and with `--no-keys`. */
+  /** Null for a full restore, and for `restore-metadata`. */
   readonly keys: OnlineResult | null;
   readonly users: { readonly added: readonly string[]; readonly skipped: readonly string[] };
   readonly functions: LibraryReport;
@@ -82,7 +82,7 @@ export function describeRestore(
   point?: PointReport,
 ): string {
   const source = point ? `${point.archive} --at ${point.id}` : 'FILE';
-  const withoutKeys = `rkv backup restore ${source} --no-keys`;
+  const withoutKeys = `rkv backup restore-metadata ${source}`;
   const verb = dryRun ? 'dry run: would restore' : 'restored';
   return [
     `${verb}${kind === 'online' ? ' from' : ''} ${describeBackup(backup)}`,

@@ -1,4 +1,4 @@
-/** Turns the point that `rkv backup restore` was asked for into a backup file. */
+/** Turns the point that a restore command was asked for into a backup file. */
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Archive } from '../tools/archive/archive.js';

@@ -93,5 +93,5 @@ export const INCOMPLETE_WARNING =
 /** The error of a backup or an export without `--allow-incomplete`. */
 export const partlyRestored = (): RkvError =>
   new RkvError('CONFLICT', 'an online restore is unfinished, so the cluster may lack keys', {
-    hint: "finish that restore, end it with 'rkv backup restore --abort', or add --allow-incomplete",
+    hint: "finish that restore, end it with 'rkv backup abort-restore', or add --allow-incomplete",
   });

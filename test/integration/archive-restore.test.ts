@@ -33,8 +33,9 @@ beforeAll(async () => {
 afterAll(() => client.close());
 afterEach(() => expect(readdirSync(sandbox.path('scratch'))).toEqual([]));
 
-const restore = (words: string, to = endpoint): string[] =>
-  `backup restore ${words} --scratch-dir scratch --endpoints ${to}`.split(' ');
+const backup = (words: string, to = endpoint): string[] =>
+  `backup ${words} --scratch-dir scratch --endpoints ${to}`.split(' ');
+const restore = (words: string, to = endpoint): string[] => backup(`restore ${words}`, to);
 const failure = (code: number, text: string) => ({ code, stderr: expect.stringContaining(text) });
 
 it("saves a point without a cluster, with the contents of the cluster's own backup", async () => {
@@ -62,10 +63,14 @@ it('refuses a file, an unknown point and a cluster with keys before any replay',
 });
 
 it('warns that the latest point follows a flush, and names one that has the keys', async () => {
-  const { stdout, stderr } = await sandbox.rkv(restore('archive --existing keep --dry-run'));
+  const { stdout, stderr } = await sandbox.rkv(
+    backup('restore-keys archive --existing keep --dry-run'),
+  );
   expect(stdout).toContain(`point: ${formatPointId(recording.flushAll.point)} (`);
   const [, advice] = /follows a FLUSHALL .* pass (--at \w+)/.exec(stderr)!;
-  await sandbox.json(restore(`archive ${advice} --existing keep --prefix logged:part:`));
+  await sandbox.json(
+    backup(`restore-keys archive ${advice} --existing keep --prefix logged:part:`),
+  );
   expect(await client.count()).toBe(1 + 7);
 });
 
@@ -73,8 +78,8 @@ it('lists the changes to a key, and advises a restore that brings it back', asyn
   const list = (words: string) => `backup list archive ${words}`.split(' ');
   const key = 'logged:hash';
   const { stdout } = await sandbox.rkv(list(`--key ${key} --database 0 --limit 1`));
-  const [, advice] = /: rkv backup restore (.*)/.exec(stdout)!;
-  await sandbox.json(restore(advice!));
+  const [, advice] = /: rkv backup (restore-keys .*)/.exec(stdout)!;
+  await sandbox.json(backup(advice!));
   expect(await client.call('HLEN', [key])).toBe(298);
   const hex = Buffer.from('logged:part:0').toString('hex');
   expect(await sandbox.json(list(`--prefix ${hex} --hex --database 0`))).toMatchObject({

@@ -285,7 +285,7 @@ aws_secret_access_key = ${SECRET_KEY}`;
     expect(await sandbox.json(['backup', 'list', archive, '--key', 'order:999'])).toMatchObject({
       changes: [{ change: 'flush', before: { id } }, { change: 'write' }],
     });
-    await chart('restore.sh', archive, `--at=${id}`);
+    await chart('restore.sh', 'restore', archive, `--at=${id}`);
     expect([await redis.dbsize(), await redis.get('order:999')]).toEqual([1001, '999']);
   });
 

@@ -173,7 +173,7 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
     await chart('backup.sh 1');
     await expect(chart('restore.sh')).rejects.toThrow(new RegExp(`${good}: ok.*3 keys`));
     await to.flushall();
-    await chart(`restore.sh ${good}`);
+    await chart(`restore.sh restore ${good}`);
     expect(await to.mget('a', 'b', 'c')).toEqual(['1', '2', '3']);
   });
 

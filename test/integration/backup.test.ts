@@ -133,7 +133,7 @@ it('reports an unfinished restore, and discards it on request', async () => {
   });
   expect(await target.rkv('backup', 'restore', 'split-2')).toMatchObject({ code: 7 });
   expect(await redis.dbsize()).toBeGreaterThan(0);
-  expect(await target.rkv('backup', 'restore', '--abort')).toMatchObject({ code: 0 });
+  expect(await target.rkv('backup', 'abort-restore')).toMatchObject({ code: 0 });
   expect(await redis.keys('*')).toEqual([]);
 });
 

@@ -157,17 +157,11 @@ describe.each(RELEASES)('written by %s', (release) => {
 
   it('a backup undoes a FLUSHALL in a serving cluster', variant, async () => {
     const node = await serve(sandbox.path('empty'));
-    const restore = [
-      'backup',
-      'restore',
-      join(FIXTURES, release, 'backup.rkvb'),
-      '--endpoints',
-      node.grpc,
-    ];
+    const args = [join(FIXTURES, release, 'backup.rkvb'), '--endpoints', node.grpc];
     const env = { RKV_USER: ADMIN.user, RKV_PASSWORD: ADMIN.password };
-    await sandbox.json(restore);
+    await sandbox.json(['backup', 'restore', ...args]);
     await sandbox.json(['exec', 'flushall', '--endpoints', node.grpc], { env });
-    await sandbox.json([...restore, '--existing', 'keep'], { env });
+    await sandbox.json(['backup', 'restore-keys', ...args, '--existing', 'keep'], { env });
     await expectContents(node, expected);
   });
 });

@@ -1,4 +1,4 @@
-/** Runs `rkv backup create --follow` against real clusters. */
+/** Runs `rkv backup follow` against real clusters. */
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,10 +34,9 @@ function redisOf({ nodes }: LocalCluster, node = 0, options = {}): Redis {
 }
 
 function follow({ name }: LocalCluster, flags: string[] = [], env = {}) {
-  const child = sandbox.start(
-    ['backup', 'create', 'archive', '--follow', '--cluster', name, ...flags],
-    { env },
-  );
+  const child = sandbox.start(['backup', 'follow', 'archive', '--cluster', name, ...flags], {
+    env,
+  });
   let log = '';
   child.stderr!.on('data', (text) => {
     log += text;
@@ -67,7 +66,7 @@ it('brings back 1,000 orders after FLUSHALL by the runbook, with only the backup
   onTestFinished(() => client.close());
   await client.admin.users.add('backup', { rights: ['backup'], password });
   await client.admin.users.add('reader', { rights: ['read'], password });
-  const refused = await sandbox.rkv(['backup', 'create', 'archive', '--follow'], {
+  const refused = await sandbox.rkv(['backup', 'follow', 'archive'], {
     env: { ...env, RKV_USER: 'reader' },
   });
   expect([refused.code, existsSync(sandbox.path('archive'))]).toEqual([4, false]);

@@ -109,7 +109,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     tags: ['nightly'],
   }, async () => {
     const stat = region('Last restorable point');
-    const follow = ['backup', 'create', 'archive', '--follow', '--cluster', cluster.name];
+    const follow = ['backup', 'follow', 'archive', '--cluster', cluster.name];
     const archiver = sandbox.start(follow);
     await stat.getByText(/\ds ago/).waitFor();
     await stat.getByText('Archiver running').waitFor();

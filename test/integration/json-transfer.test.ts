@@ -87,10 +87,13 @@ it('imports from a server, and verifies the copy', async () => {
   expect(JSON.parse(stdout).differences).toMatchObject([{ key: 'exact', kind: 'value' }]);
 });
 
-it.for([[], ['--existing', 'keep']])('restores a backup (%#)', async (flags) => {
-  await succeed(target, 'backup', 'restore', 'all.rkvb', ...flags);
-  await expectAllCopied();
-});
+it.for([['restore'], ['restore-keys', '--existing', 'keep']])(
+  'restores a backup (%#)',
+  async (command) => {
+    await succeed(target, 'backup', ...command, 'all.rkvb');
+    await expectAllCopied();
+  },
+);
 
 it('limits a user to the JSON commands and to its keys', async () => {
   const { nodes } = await sandbox.up(['-n', '1']);

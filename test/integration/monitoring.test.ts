@@ -145,7 +145,7 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
   });
 
   it('reports the last restorable point, and an archiver that has stopped', async () => {
-    const follow = ['backup', 'create', 'archive', '--follow', '--cluster', cluster.name];
+    const follow = ['backup', 'follow', 'archive', '--cluster', cluster.name];
     const archiver = sandbox.start(follow);
     await eventually('count(time() - rkv_archive_last_point_timestamp_seconds < 300)').toEqual([3]);
     archiver.kill();

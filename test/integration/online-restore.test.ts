@@ -56,7 +56,7 @@ it('restores a million fields whole with a small heap, and loses no concurrent w
     }
   });
   try {
-    const restore = ['backup', 'restore', 'file', '--existing', 'keep'];
+    const restore = ['backup', 'restore-keys', 'file', '--existing', 'keep'];
     const cli = sandbox.start(restore, options);
     await waitFor(
       'a partial copy',

@@ -42,7 +42,7 @@ describe('as PID 1', { skip: !isSupported, timeout: 30_000 }, () => {
   it.each([
     ['serve', 'SIGTERM'],
     ['serve', 'SIGINT'],
-    ['backup create archive --follow', 'SIGTERM'],
+    ['backup follow archive', 'SIGTERM'],
   ] as const)('%s exits on %s while its modules load', async (command, signal) => {
     const { pid, exitCode } = await start(command, 'console.log(pid)');
     process.kill(pid, signal);

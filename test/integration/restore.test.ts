@@ -4,7 +4,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import BackupAbortRestore from '../../commands/backup/abort-restore.js';
 import BackupRestore from '../../commands/backup/restore.js';
+import BackupRestoreKeys from '../../commands/backup/restore-keys.js';
+import BackupRestoreMetadata from '../../commands/backup/restore-metadata.js';
 import Health from '../../commands/health.js';
 import Status from '../../commands/status.js';
 import { RkvError } from '../../src/api/errors.js';
@@ -28,7 +31,23 @@ let file: string;
 
 const address = (api: string): string => cluster.nodes[0]!.addresses[api]!;
 const endpoints = () => ['--endpoints', address('grpc')];
-const restore = (...args: string[]) => runCommand(BackupRestore, [...args, ...endpoints()]);
+const COMMANDS = {
+  restore: BackupRestore,
+  'restore-keys': BackupRestoreKeys,
+  'restore-metadata': BackupRestoreMetadata,
+  'abort-restore': BackupAbortRestore,
+};
+const commandNamed = (name?: string) => COMMANDS[name as keyof typeof COMMANDS];
+/** Runs `rkv backup NAME ARGS`. */
+const backup = (...[name, ...args]: string[]) =>
+  runCommand(commandNamed(name), [...args, ...endpoints()]);
+const full = (): string[] => ['restore', file];
+const online = (existing: string, source = file): string[] => [
+  'restore-keys',
+  source,
+  '--existing',
+  existing,
+];
 const put = (key: string) =>
   fetch(`http://${address('http')}/v1/kv/${key}`, {
     method: 'PUT',
@@ -37,7 +56,7 @@ const put = (key: string) =>
   });
 
 async function succeed(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await restore(...args);
+  const { code, stdout, stderr } = await backup(...args);
   expect(code, stderr).toBe(0);
   return stdout;
 }
@@ -90,7 +109,7 @@ const isWrite = ({ name, args }: Command): boolean =>
  * Runs a restore that is cut off from the cluster at a step. Each write has two steps: losing the
  * request, and losing its reply.
  */
-async function interrupt(step: number, args: readonly string[]): Promise<CommandResult> {
+async function interrupt(step: number, [name, ...args]: readonly string[]): Promise<CommandResult> {
   let steps = 0;
   const sent: Promise<unknown>[] = [];
   const advance = (): void => {
@@ -104,15 +123,15 @@ async function interrupt(step: number, args: readonly string[]): Promise<Command
       sent.push(reply);
       return reply.finally(advance);
     };
-  class Interrupted extends BackupRestore {
+  class Interrupted extends (commandNamed(name) as typeof BackupRestore) {
     protected override withClient<Result>(use: (client: Client) => Promise<Result>) {
       return super.withClient((client): Promise<Result> => {
-        const { backup, users } = client.admin;
+        const { backup: api, users } = client.admin;
         const execute = client.execute.bind(client);
         client.execute = (request) => (isWrite(request) ? guard(execute) : execute)(request);
-        backup.startRestore = guard(backup.startRestore);
-        backup.restoreChunk = guard(backup.restoreChunk);
-        backup.finishRestore = guard(backup.finishRestore);
+        api.startRestore = guard(api.startRestore);
+        api.restoreChunk = guard(api.restoreChunk);
+        api.finishRestore = guard(api.finishRestore);
         users.import = guard(users.import);
         return use(client).finally(() => Promise.allSettled(sent));
       });
@@ -123,24 +142,24 @@ async function interrupt(step: number, args: readonly string[]): Promise<Command
 
 /** Returns the arguments of the command that a text suggests. */
 const suggested = (text: string): string[] =>
-  /rkv backup restore ([^)\n]+)/.exec(text)![1]!.replace('FILE', file).split(' ');
+  /rkv backup ((?:abort-)?restore[^)\n]*)/.exec(text)![1]!.replace('FILE', file).split(' ');
 
 async function followAdvice({ stderr }: CommandResult, args: readonly string[]): Promise<void> {
   if (stderr.includes('the checkpoint may remain')) {
-    expect((await restore(...suggested(stderr))).stderr).toMatch(/^$|no unfinished restore/);
+    expect((await backup(...suggested(stderr))).stderr).toMatch(/^$|no unfinished restore/);
     return;
   }
   expect(stderr).toMatch(/run the (same command|restore) again/);
-  const rerun = await restore(...args);
+  const rerun = await backup(...args);
   if (rerun.code !== 0) expect(rerun.stderr).toContain('nothing is left to do');
 }
 
 async function interruptAtEachStep(
   kind: 'full' | 'online',
-  flags: string[],
+  command: string[],
   user: string,
 ): Promise<void> {
-  const args = [file, ...flags, '--functions', 'replace'];
+  const args = [...command, '--functions', 'replace'];
   const reported = new Set<string>();
   // The first write only checks the user's rights.
   for (let step = 2, isDone = false; !isDone; step++) {
@@ -159,22 +178,22 @@ async function interruptAtEachStep(
 }
 
 it('completes a full restore after an interruption at any step', () =>
-  interruptAtEachStep('full', [], 'old'));
+  interruptAtEachStep('full', full(), 'old'));
 
 it('completes an online restore that keeps keys after an interruption at any step', () =>
-  interruptAtEachStep('online', ['--existing', 'keep'], 'new'));
+  interruptAtEachStep('online', online('keep'), 'new'));
 
 it('completes an online restore that replaces keys after an interruption at any step', () =>
-  interruptAtEachStep('online', ['--existing', 'replace'], 'old'));
+  interruptAtEachStep('online', online('replace'), 'old'));
 
 it('refuses an online restore while another is unfinished, until the suggested abort', async () => {
-  for (const flags of [[], ['--existing', 'replace']]) {
+  for (const args of [full(), online('replace')]) {
     await redis.flushall();
-    await interrupt(3, [file, ...flags]);
-    const { code, stderr } = await restore(file, '--existing', 'keep');
+    await interrupt(3, args);
+    const { code, stderr } = await backup(...online('keep'));
     expect(code).toBe(7);
     await succeed(...suggested(stderr));
-    await succeed(file, '--existing', 'keep');
+    await succeed(...online('keep'));
     await expectData('old');
   }
 });
@@ -185,7 +204,7 @@ const findingOf = async (kind: Finding['kind']) =>
   (await findings()).find((it) => it.kind === kind);
 
 it('reports an interrupted online restore, and copies that cluster only on request', async () => {
-  await interrupt(13, [file, '--existing', 'keep']);
+  await interrupt(13, online('keep'));
   expect(await runCommand(Health, endpoints())).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('degraded: an online restore is unfinished'),
@@ -214,12 +233,12 @@ it('reports an interrupted online restore, and copies that cluster only on reque
 
   await succeed(...suggested((await findingOf('partly-restored'))!.remedy.split('`')[1]!));
   expect(await metrics()).toContain('rkv_findings{kind="partly-restored",severity="critical"} 0');
-  expect(await restore(partial, '--existing', 'keep')).toMatchObject(warned);
+  expect(await backup(...online('keep', partial))).toMatchObject(warned);
   expect(await cluster.rkv('backup', 'create', partial, '--force')).toMatchObject({ code: 0 });
 });
 
 it('reports an interrupted full restore, until the suggested abort', async () => {
-  await interrupt(3, [file]);
+  await interrupt(3, full());
   expect(await runCommand(Health, endpoints())).toMatchObject({
     code: 5,
     stdout: expect.stringContaining('unavailable: the restore'),
@@ -229,7 +248,7 @@ it('reports an interrupted full restore, until the suggested abort', async () =>
 });
 
 it('starts an online restore over after a second FLUSHALL', async () => {
-  const args = [file, '--existing', 'keep'];
+  const args = online('keep');
   await interrupt(13, args);
   expect(await redis.llen('list')).toBe(LIST.length);
   await redis.flushall();
@@ -240,13 +259,13 @@ it('starts an online restore over after a second FLUSHALL', async () => {
 it('applies a repeated request if, and only if, the restored data lacks it', async () => {
   await put('late');
   await redis.flushall();
-  await succeed(file);
+  await succeed(...full());
   for (const key of ['early', 'late']) expect((await put(key)).ok).toBe(true);
   expect(await redis.mget('early', 'late')).toEqual([null, 'put']);
 });
 
 it('keeps a renamed library, and says how to replace it', async () => {
-  const report = await succeed(file);
+  const report = await succeed(...full());
   expect(await redis.fcall('f', 0)).toBe('renamed');
   await redis.set('user:1', 'new');
   expect(await succeed(...suggested(report))).toContain('added original; deleted renamed');
@@ -256,28 +275,28 @@ it('keeps a renamed library, and says how to replace it', async () => {
 
 it('undoes a FLUSHALL by the runbook, although a client has written since', async () => {
   await redis.set('user:1', 'new');
-  expect(await restore(file)).toMatchObject({
+  expect(await backup(...full())).toMatchObject({
     code: 7,
-    stderr: expect.stringContaining('add --existing keep'),
+    stderr: expect.stringContaining('rkv backup restore-keys SOURCE --existing keep'),
   });
   const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
   const [dryRun, keep, replace] = runbook
-    .match(/rkv backup restore FILE.*?(?= 2>>|$)/gm)!
+    .match(/rkv backup restore-keys FILE.*?(?= 2>>|$)/gm)!
     .map(suggested);
-  expect(await restore(...dryRun!)).toMatchObject({
+  expect(await backup(...dryRun!)).toMatchObject({
     stdout: expect.stringContaining('2 created, 0 replaced, 1 kept'),
     stderr: 'existing key "user:1" in database 0\n',
   });
   expect(await redis.dbsize()).toBe(1);
   await succeed(...keep!);
   await expectData('new');
-  expect((await restore(...replace!, '--key', 'typo')).stderr).toContain("no key 'typo'");
+  expect((await backup(...replace!, '--key', 'typo')).stderr).toContain("no key 'typo'");
   expect(await succeed(...replace!)).toContain('0 created, 1 replaced');
   await expectData('old');
 });
 
 it('verifies a pipe before it writes to a serving cluster', async () => {
-  const args = ['backup', 'restore', '-', '--existing', 'keep', ...endpoints()];
+  const args = ['backup', ...online('keep', '-'), ...endpoints()];
   const input = readFileSync(file);
   expect(await sandbox.rkv(args, { input: input.subarray(0, -1) })).toMatchObject({ code: 8 });
   expect(await redis.dbsize()).toBe(0);
@@ -290,7 +309,7 @@ it('restores the largest member online', { tags: ['nightly'] }, async () => {
   await redis.zadd('jobs', 7, member);
   await sandbox.json(['backup', 'create', 'large', ...endpoints()]);
   await redis.del('jobs');
-  await succeed(sandbox.path('large'), '--existing', 'keep');
+  await succeed(...online('keep', sandbox.path('large')));
   expect(await redis.zscore('jobs', member)).toBe('7');
 });
 
@@ -308,15 +327,15 @@ it('revives a deleted user only on request', async () => {
   await sandbox.json(['backup', 'create', file, '--force', ...endpoints()], {
     env: { RKV_PASSWORD: password },
   });
-  for (const flags of [[], ['--existing', 'keep']]) {
+  for (const args of [full(), online('keep')]) {
     await redis.acl('DELUSER', 'former');
     await redis.flushall();
-    const report = await succeed(file, ...flags);
+    const report = await succeed(...args);
     expect(await redis.acl('USERS')).toEqual(['admin']);
     await succeed(...suggested(report));
     expect(await redis.acl('USERS')).toEqual(['admin', 'former']);
   }
-  const args = [file, '--add-users'];
+  const args = [...full(), '--add-users'];
   for (let step = 0, isDone = false; !isDone; step++) {
     await redis.acl('DELUSER', 'former');
     await redis.flushall();

@@ -187,8 +187,8 @@ it('has the latest features at once in a new cluster, and in a held one only aft
   const [first, , held] = nodes;
   client = await open(nodes);
   await expect(useAlias()).rejects.toThrow(refusal);
-  for (const flags of [[], ['--existing', 'keep']])
-    expect(await backup(first, 'restore', 'new.rkvb', ...flags)).toMatchObject({
+  for (const command of [['restore'], ['restore-keys', '--existing', 'keep']])
+    expect(await backup(first, ...command, 'new.rkvb')).toMatchObject({
       code: 7,
       stderr: expect.stringContaining(refusal),
     });

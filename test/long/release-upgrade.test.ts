@@ -105,7 +105,8 @@ it('restores backups across releases, and refuses what a release cannot do', asy
       expect(await cluster.withRedis(id, (redis) => redis.eval(countKeys, 0))).toBe(keys.length);
     await client.call('FLUSHALL', []);
 
-    const restoreOnline = () => restore(cluster, 'new', 'old.rkvb', '--existing', 'keep');
+    const restoreOnline = () =>
+      cluster.cli('new', 1, 'backup', 'restore-keys', 'old.rkvb', '--existing', 'keep');
     await succeeds(restoreOnline());
     await expectRestored(cluster);
     for (const cli of ['old', 'new'] as const) {

@@ -85,7 +85,7 @@ archiver:
   enabled: false
   # s3://BUCKET/PREFIX, or a directory on the claim, such as /backups/archive.
   location: ""
-  # More flags of `rkv backup create --follow`, such as --retain=30d.
+  # More flags of `rkv backup follow`, such as --retain=30d.
   args: []
   # With a location, the restore job gets these too. The spool takes up to 1 GiB of ephemeral storage.
   resources:
@@ -95,9 +95,10 @@ archiver:
 # What `kubectl create job restore --from cronjob/NAME-restore` runs. Setting these restores nothing.
 # The job uses the claim, image, envFrom and service account of `backup`, even if that is not enabled.
 restore:
-  # The arguments of `rkv backup restore`: a file on the claim or an archive's location, and any flags.
+  # The arguments of `rkv backup`, such as [restore, FILE, --add-users]. The first is restore, restore-keys,
+  # restore-metadata or abort-restore. FILE is a file on the claim, or an archive's location.
   args: []
-  # A Bash script to run instead, such as `restic dump "$1" rkv.rkvb | rkv backup restore - "${@:2}"`.
+  # A Bash script to run instead, such as `restic dump "$2" rkv.rkvb | rkv backup "$1" - "${@:3}"`.
   command: ""
 
 # Needs the Prometheus Operator.

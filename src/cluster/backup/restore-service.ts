@@ -57,7 +57,7 @@ function notEmpty(restore: BackupRef, reason: string): RkvError {
   const message = `cannot ${kindOf(restore)} into a cluster that is not empty: ${reason}`;
   const hint = isImport(restore)
     ? 'import into a new cluster, or without --follow to keep the keys of this one'
-    : 'add --existing keep to restore only the missing keys, or restore into a new cluster';
+    : "restore only the missing keys with 'rkv backup restore-keys SOURCE --existing keep', or restore into a new cluster";
   return new RkvError('CONFLICT', message, { hint });
 }
 
@@ -67,7 +67,7 @@ const alreadyRestored = (database: number): RkvError =>
     'CONFLICT',
     `an earlier restore of this backup has finished, and database ${database} has keys`,
     {
-      hint: 'nothing is left to do, unless keys were deleted since: then add --existing keep',
+      hint: 'nothing is left to do, unless keys were deleted since: then run rkv backup restore-keys SOURCE --existing keep',
     },
   );
 

@@ -60,7 +60,7 @@ function* staleArchive({ metadata, now }: Observations): Iterable<Finding> {
       nodes: [],
       summary: `The archiver has stopped or cannot reach the cluster, and ${state}.`,
       remedy:
-        'Read its log, and start `rkv backup create LOCATION --follow` again. To stop archiving for good, run `rkv backup unfollow`.',
+        'Read its log, and start `rkv backup follow LOCATION` again. To stop archiving for good, run `rkv backup unfollow`.',
     };
   else if (ageMs === undefined ? now - startedAt > FIRST_POINT_MS : ageMs > maxPointAgeMs(metadata))
     yield {

@@ -41,7 +41,7 @@ function* restores(observed: Observations): Iterable<ClusterFinding> {
       kind: 'restore-unfinished',
       summary: `Keys are unavailable until backup ${restoring} is fully restored.`,
       remedy:
-        'If the restore has stopped, run it again. `rkv backup restore --abort` gives up, and deletes its keys.',
+        'If the restore has stopped, run it again. `rkv backup abort-restore` gives up, and deletes its keys.',
     };
   else if ([...observed.reports.values()].some(({ conditions }) => conditions?.hasOnlineRestore))
     yield {
@@ -49,7 +49,7 @@ function* restores(observed: Observations): Iterable<ClusterFinding> {
       summary:
         'An online restore is unfinished, so keys may be missing. Backups and exports are refused.',
       remedy:
-        'If the restore has stopped, run it again with the same backup and flags. `rkv backup restore --abort` gives up, and keeps its keys.',
+        'If the restore has stopped, run it again with the same backup and flags. `rkv backup abort-restore` gives up, and keeps its keys.',
     };
 }
 

@@ -183,7 +183,7 @@ function unfinished(cause: RkvError, rerunWith = ''): RkvError {
   const lacksRights = cause.code === 'BUSY_KEY' || cause.code === 'NOT_ALLOWED';
   const user = lacksRights ? ' as a user with the rights read, write and admin' : AS_BACKUP_USER;
   return new RkvError(cause.code, `the restore is unfinished: ${cause.message}`, {
-    hint: `the cluster stays closed until you run the restore again${rerunWith}${user}, or with --abort`,
+    hint: `the cluster stays closed until you run the restore again${rerunWith}${user}, or end it with rkv backup abort-restore`,
     cause,
   });
 }

@@ -199,7 +199,7 @@ export class RestoreProgress {
         'CONFLICT',
         `the restore of ${checkpoint?.restore ?? 'an unknown backup'} is unfinished`,
         {
-          hint: 'rerun that restore, or end it with: rkv backup restore --abort',
+          hint: 'rerun that restore, or end it with: rkv backup abort-restore',
         },
       );
     this.#counts.set(database, checkpoint.counts);

@@ -266,7 +266,7 @@ function* findWarnings(
       ? 'A cutover is unfinished. Run `rkv import --from URL --cutover` again, then --verify.'
       : 'An import was unfinished, and may have lost writes. Run `rkv import --from URL --follow` to copy again, or --abort.';
   else if (restore !== undefined && isUnfinished(restore))
-    yield 'A restore is unfinished. Run `rkv backup restore` again, or with --abort.';
+    yield 'A restore is unfinished. Run `rkv backup restore` again, or `rkv backup abort-restore`.';
   // In these phases, running the restore again loads nothing.
   const isLoaded = restore?.phase === 'finishing' || restore?.phase === 'finished';
   if (isLoaded && findOpenRestore(locks) > 0)

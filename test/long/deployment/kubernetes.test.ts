@@ -353,7 +353,7 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
     });
 
     it('loads it into the new cluster, with its users', async () => {
-      await restore(file, '--add-users');
+      await restore('restore', file, '--add-users');
       expect(await contents()).toEqual(before);
       expect(await rkv('user list')).toContain('app');
       await waitUntilHealthy(3);
@@ -362,8 +362,8 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
     it('brings back deleted keys while the cluster serves, but only when told to', async () => {
       await rkv('del --prefix key:');
       await rkv('set count newer');
-      await expect(restore(file)).rejects.toThrow('--existing');
-      await restore(file, '--existing=replace', '--prefix=key:');
+      await expect(restore('restore', file)).rejects.toThrow('--existing');
+      await restore('restore-keys', file, '--existing=replace', '--prefix=key:');
       expect(await contents()).toEqual(before);
       expect(await rkv('get count')).toContain('newer');
 

@@ -262,7 +262,9 @@ describe('after a loss of quorum', () => {
       const recovery = await recover(s, [1, phase === 'unknown' ? 2 : 4]);
       if (phase !== 'finished') await call(s, 1, ({ admin }) => admin.restore.abort(10_000));
       await fill(s, 'writable');
-      expect(warningsReport(recovery)).toContain(phase === 'finished' ? 'incomplete' : '--abort');
+      expect(warningsReport(recovery)).toContain(
+        phase === 'finished' ? 'incomplete' : 'abort-restore',
+      );
     },
   );
 

@@ -104,7 +104,7 @@ it.each(['x', 'y'])('lists a flush with a mark inside it once (second ID: %s)', 
 
 it('advises the point before the first flush of a burst', async () => {
   const { text } = await searchIn([[0, [set(1), flush(2, 'x'), set(2, 'b'), flush(3, 'y')]]]);
-  expect(text).toContain('restore dir --at c1p1 --existing replace --key=a');
+  expect(text).toContain('restore-keys dir --at c1p1 --existing replace --key=a');
 });
 
 describe('several chains', () => {

@@ -1,0 +1,140 @@
+import { tmpdir } from 'node:os';
+import { Args, Flags } from '@oclif/core';
+import { DEFAULT_MARK_INTERVAL_MS } from '../../src/api/archive.js';
+import { RkvError } from '../../src/api/errors.js';
+import { retryFor } from '../../src/api/retry.js';
+import { ClientCommand, durationFlag } from '../../src/cli/client-command.js';
+import { runUntilSignal } from '../../src/cli/exit.js';
+import { transferTimeoutFlag } from '../../src/cli/transfer.js';
+import type { AdminClient } from '../../src/client/admin.js';
+import { systemClock } from '../../src/common/clock.js';
+import { GIB, parseBytes } from '../../src/config/units.js';
+import type { ArchiverEvent } from '../../src/tools/archive/events.js';
+import { describePoint } from '../../src/tools/archive/point-id.js';
+
+const RETRY_MS = 200;
+const DAY_MS = 86_400_000;
+/** A status request waits for frozen nodes for a share of its timeout. */
+const STATUS_TIMEOUT_MS = 10_000;
+
+const sizeFlag = Flags.custom<number>({
+  helpValue: '<size>',
+  parse: async (text, _context, { name }) => {
+    const bytes = parseBytes(text);
+    if (bytes !== null) return bytes;
+    throw new RkvError(
+      'USAGE',
+      `--${name}: invalid size '${text}'; use a value like 500MiB or 2GiB`,
+    );
+  },
+});
+
+/** Goes to stderr, whose errors are ignored, so that the archiver outlives the reader of its log. */
+function logEvent(event: ArchiverEvent, isStructured: boolean): void {
+  const time = new Date().toISOString();
+  const text = `${time} ${event.level === 'warning' ? 'warning: ' : ''}${event.message}`;
+  process.stderr.write(`${isStructured ? JSON.stringify({ time, ...event }) : text}\n`);
+}
+
+/** Waits briefly for the version, which a new or just upgraded cluster has yet to raise. */
+async function describeCluster(admin: AdminClient, timeoutMs: number) {
+  const { checkArchiveVersion } = await import('../../src/cluster/backup/archive-service.js');
+  const mayPass = ({ code, retryable }: RkvError): boolean => retryable || code === 'CONFLICT';
+  return retryFor(Math.min(timeoutMs, STATUS_TIMEOUT_MS), RETRY_MS, mayPass, async () => {
+    const { cluster } = await admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
+    checkArchiveVersion(cluster.version);
+    return cluster;
+  });
+}
+
+export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
+  static override summary = 'Back up continuously to an archive';
+  static override description =
+    'Runs the archiver until it is stopped. It takes a full backup, and then stores every change in a directory or in S3, so that any recent point can be restored. ' +
+    'It logs to stderr, and continues where it stopped. Exits with 7 if the cluster has another archiver, or the archive another cluster.';
+  static override examples = [
+    '<%= config.bin %> backup follow s3://bucket/rkv',
+    '<%= config.bin %> backup follow /var/backups/rkv --retain 30d',
+  ];
+  static override args = {
+    archive: Args.string({
+      description: 'Directory on this machine, or s3:// URL',
+      required: true,
+    }),
+  };
+  static override baseFlags = { ...ClientCommand.baseFlags, timeout: transferTimeoutFlag };
+  static override flags = {
+    retain: durationFlag({
+      description: 'How far back points are kept (default: 7d)',
+    }),
+    'full-every': durationFlag({
+      description: 'Time between full backups (default: 1d)',
+    }),
+    'verify-every': durationFlag({
+      description:
+        'Time between verifications of the current chain, which read all of it (default: 6h)',
+    }),
+    interval: durationFlag({
+      description: 'Time between the points of a cluster with several shards (default: 10s)',
+    }),
+    'spool-dir': Flags.string({
+      description: 'Where changes wait while the destination fails (default: TMPDIR)',
+      helpValue: '<dir>',
+    }),
+    'spool-size': sizeFlag({ description: 'Limit of the spool (default: 1GiB)' }),
+    sse: Flags.option({
+      description: "S3's server-side encryption (default: that of the bucket)",
+      options: ['AES256', 'aws:kms'] as const,
+    })(),
+    'sse-kms-key-id': Flags.string({
+      description: 'The key for --sse aws:kms',
+      helpValue: '<id>',
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { archive } = this.args;
+    if (archive === '') this.usageError("the archive's location is empty: is a variable unset?");
+    if (archive === '-') this.usageError('an archive is a directory or an s3:// URL, not stdout');
+    await this.withClient(({ admin }) => this.#follow(admin, archive));
+  }
+
+  /** Runs the archiver until a termination signal. Throws like `Archiver.run` and `Archive.openFor`. */
+  async #follow(admin: AdminClient, location: string): Promise<void> {
+    const { flags, timeoutMs } = this;
+    const { Archive } = await import('../../src/tools/archive/archive.js');
+    const { Archiver } = await import('../../src/tools/archive/archiver.js');
+    const { openDestination } = await import('../../src/tools/archive/open-destination.js');
+    const options = {
+      intervalMs: flags.interval ?? DEFAULT_MARK_INTERVAL_MS,
+      fullEveryMs: flags['full-every'] ?? DAY_MS,
+      retainMs: flags.retain ?? 7 * DAY_MS,
+      verifyEveryMs: flags['verify-every'] ?? DAY_MS / 4,
+      spoolDirectory: flags['spool-dir'] ?? tmpdir(),
+      spoolBytes: flags['spool-size'] ?? GIB,
+      timeoutMs,
+    };
+    const onEvent = (event: ArchiverEvent): void => logEvent(event, this.structured);
+    const destination = await openDestination(location, {
+      sse: flags.sse,
+      sseKmsKeyId: flags['sse-kms-key-id'],
+    });
+    try {
+      const cluster = await describeCluster(admin, timeoutMs);
+      const archive = await Archive.openFor(destination, {
+        clusterId: cluster.id,
+        clusterName: cluster.name,
+      });
+      const archiver = new Archiver({ admin, archive, clock: systemClock, options, onEvent });
+      const { result: last } = await runUntilSignal((signal) => archiver.run(signal));
+      if (last === null) throw new RkvError('CANCELLED', 'stopped before anything was archived');
+      onEvent({
+        level: 'info',
+        event: 'stopped',
+        message: `stopped; the last point is ${describePoint(last)}`,
+      });
+    } finally {
+      destination.close();
+    }
+  }
+}
