@@ -85,7 +85,7 @@ export const isUnfinished = ({ phase }: RestoreSummary): boolean =>
 export const restoreInProgress = (restore: RestoreSummary): RkvError =>
   restore.backupId === IMPORT_BACKUP_ID
     ? new RkvError('CONFLICT', 'an import from a Redis server is unfinished', {
-        hint: 'to end it, run rkv import --from URL with --cutover or --abort',
+        hint: 'to end it, run rkv migrate cutover --from URL, or rkv migrate abort',
       })
     : new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
         hint: 'rerun that restore, or discard it with: rkv backup abort-restore',

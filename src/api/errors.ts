@@ -79,7 +79,7 @@ export const ERRORS = {
   CONFLICT: refused(7, 'the operation conflicts with the current state'),
   IMPORTING: refused(
     7,
-    'the cluster is read-only while it follows a Redis server; run rkv import --from URL with --cutover or --abort',
+    'the cluster is read-only while it follows a Redis server; run rkv migrate cutover --from URL, or rkv migrate abort',
   ),
   IMPORT_CONFLICT: refused(7, 'another importer has changed the checkpoint'),
   IMPORT_ENDED: refused(7, 'the import was finished, aborted or restarted'),

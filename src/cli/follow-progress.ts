@@ -1,4 +1,4 @@
-/** Shows the progress of `rkv import --follow` on stderr. */
+/** Shows the progress of `rkv migrate follow` on stderr. */
 import type { FollowStatus } from '../tools/migrate/follow.js';
 import { CLEAR_LINE, drawStatusLine } from './output.js';
 import { formatDuration, formatSize } from './status-view.js';

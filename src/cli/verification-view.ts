@@ -1,4 +1,4 @@
-/** The text output of `rkv import --verify`. */
+/** The text output of `rkv migrate verify`. */
 import { describeKey } from '../tools/migrate/records.js';
 import type { Verification } from '../tools/migrate/verify.js';
 import { count } from './transfer.js';

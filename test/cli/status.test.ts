@@ -170,10 +170,7 @@ describe('status', () => {
 
   it.each([
     ['Run `rkv node remove 2`.', 'Run `rkv node remove 2 FLAGS`.'],
-    [
-      '`rkv slowlog`, or `rkv import --abort`',
-      '`rkv slowlog FLAGS`, or `rkv import --abort FLAGS`',
-    ],
+    ['`rkv slowlog`, or `rkv migrate abort`', '`rkv slowlog FLAGS`, or `rkv migrate abort FLAGS`'],
     ['Run `rkv recover plan DIR`.', 'Run `rkv recover plan DIR`.'],
     ['Ask `rkv status --endpoints HOST:GRPC`.', 'Ask `rkv status --endpoints HOST:GRPC`.'],
     ['Run `rkv backup verify LOCATION`.', 'Run `rkv backup verify LOCATION`.'],

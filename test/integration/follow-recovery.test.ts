@@ -75,8 +75,8 @@ function followInProcess(from: string[]): Promise<void> {
 }
 
 async function rescue(from: string[], n: number) {
-  const flags = advice(await rkv.import(...from, '--cutover'), WITHOUT_SOURCE);
-  expect(await rkv.import(...from, ...flags)).toMatchObject(failed(0, 'lacks any writes after'));
+  const command = advice(await rkv.migrate('cutover', ...from), WITHOUT_SOURCE);
+  expect(await rkv.migrate(...command, ...from)).toMatchObject(failed(0, 'lacks any writes after'));
   expect([await rkv.target.incr('n'), await rkv.target.llen('{n}log')]).toEqual([n + 1, n]);
   expect(await rkv.spools()).toEqual([]);
 }
@@ -88,9 +88,9 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     const importer = rkv.follow(from);
     await importer.until(async () => (await redis.info('replication')).includes('wait_bgsave'));
     await stop();
-    const refusal = await rkv.import(...from, '--cutover', '--without-source');
+    const refusal = await rkv.migrate('cutover', ...from, '--without-source');
     expect(refusal).toMatchObject(failed(7, 'not received a complete snapshot'));
-    expect(await rkv.import(...advice(refusal, /--abort/))).toMatchObject(OK);
+    expect(await rkv.migrate(...advice(refusal, /(?<=rkv migrate )abort/))).toMatchObject(OK);
     expect(await importer.exited).toMatchObject(failed(7, 'aborted'));
     expect(await rkv.target.incr('n')).toBe(1);
     expect(await rkv.spools()).toEqual([]);
@@ -149,10 +149,10 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     const spool = join(rkv.sandbox.home, ...(await rkv.spools()));
     const elsewhere = join(rkv.sandbox.home, 'elsewhere');
     await rename(spool, elsewhere);
-    const flags = [...from, '--cutover', '--without-source'];
-    expect(await rkv.import(...flags, '--allow-incomplete')).toMatchObject(failed(0, 'only in'));
+    const flags = ['cutover', ...from, '--without-source'];
+    expect(await rkv.migrate(...flags, '--allow-incomplete')).toMatchObject(failed(0, 'only in'));
     await rename(elsewhere, spool);
-    expect(await rkv.import(...flags)).toMatchObject(failed(7, 'already cut over'));
+    expect(await rkv.migrate(...flags)).toMatchObject(failed(7, 'already cut over'));
     expect(await rkv.spools()).toHaveLength(1);
     await rm(spool, { recursive: true });
   });
@@ -163,10 +163,10 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await redis.pipeline().incr('n').swapdb(1, 2).incr('n').exec();
     expect(await importer.exited).toMatchObject(failed(2, 'SWAPDB'));
     await stop();
-    const flags = [...from, '--cutover', '--without-source'];
-    flags.push(...advice(await rkv.import(...flags), /--allow-incomplete/));
+    const flags = ['cutover', ...from, '--without-source'];
+    flags.push(...advice(await rkv.migrate(...flags), /--allow-incomplete/));
     for (let run = 0; run < 2; run++)
-      expect(await rkv.import(...flags)).toMatchObject(failed(0, 'stay unapplied'));
+      expect(await rkv.migrate(...flags)).toMatchObject(failed(0, 'stay unapplied'));
     expect(await rkv.target.incr('n')).toBe(2);
     const spools = await rkv.spools();
     expect(spools).toHaveLength(1);
@@ -192,7 +192,7 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
   it.for(['moved', 'deleted'])('needs a flag if the spool was %s', async (fate) => {
     const { from, stop } = await fallBehind();
     const cutOver = (...flags: string[]) =>
-      rkv.import(...from, '--cutover', '--without-source', ...flags);
+      rkv.migrate('cutover', ...from, '--without-source', ...flags);
     expect(await cutOver()).toMatchObject(failed(7, 'Redis is up'));
     await stop();
     const [name] = (await rkv.spools()) as [string];
@@ -214,12 +214,14 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await (await rkv.startRedis([], undefined, port)).redis.set('new', 1);
     const refusal = await importer.exited;
     expect(refusal).toMatchObject(failed(7, 'only copy'));
-    expect(await rkv.import(...from, '--abort')).toMatchObject(failed(7, 'only copy'));
-    expect(await rkv.import(...from, '--cutover', '--without-source')).toMatchObject(
+    expect(await rkv.migrate('abort', ...from)).toMatchObject(failed(7, 'only copy'));
+    expect(await rkv.migrate('cutover', ...from, '--without-source')).toMatchObject(
       failed(7, 'key count is 1'),
     );
-    for (const mode of ['--verify', '--cutover'])
-      expect(await rkv.import(...from, mode, '--wait-timeout', '1ms')).toMatchObject({ code: 5 });
+    for (const command of ['verify', 'cutover'])
+      expect(await rkv.migrate(command, ...from, '--wait-timeout', '1ms')).toMatchObject({
+        code: 5,
+      });
     expect(await rkv.target.get('n')).toBe('100');
     await rkv.finish(rkv.follow([...from, ...advice(refusal, /--discard-copy \d+/)]), from);
     expect(await rkv.target.keys('*')).toEqual(['new']);
@@ -241,7 +243,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
   it('keeps the old copy if the new snapshot has an unsupported key, which then stays absent', async () => {
     const { redis, from } = await fallBehind();
     await redis.hset('account', 'balance', 100, 'photo', Buffer.alloc(9 * 2 ** 20));
-    const refusal = await rkv.import(...from, '--follow');
+    const refusal = await rkv.migrate('follow', ...from);
     expect(await rkv.target.get('n')).toBe('100');
     const flags = [...from, ...advice(refusal, /--skip-unsupported/)];
     const first = await rkv.startFollowing(flags);
@@ -251,7 +253,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     await first.kill();
     await rkv.startFollowing(flags);
     for (const key of ['account', 'old']) await redis.hincrby(key, 'balance', 5);
-    expect(await rkv.import(...from, '--cutover')).toMatchObject(failed(0, '2 skipped keys'));
+    expect(await rkv.migrate('cutover', ...from)).toMatchObject(failed(0, '2 skipped keys'));
     expect((await rkv.target.keys('*')).sort()).toEqual(['n', '{n}log']);
   });
 
@@ -269,7 +271,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
         ],
       ]);
       await redis.eval("for i = 1, 3000 do redis.call('setrange', i, 1000, 'x') end", 0);
-      const refusal = await rkv.import(...from, '--follow');
+      const refusal = await rkv.migrate('follow', ...from);
       expect(refusal).toMatchObject(failed(7, 'evict keys'));
       expect(await rkv.importId()).toBeUndefined();
       await redis.call('CONFIG', 'SET', ...advice(refusal, setting));
@@ -286,8 +288,8 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     await redis.eval("for i = 1, 3000 do redis.call('set', i, i, 'PX', 100 * i) end", 0);
     const importer = await rkv.startFollowing(from('/0'));
     for (const flags of [from('/1'), from(''), [...from('/0'), '--database', '1']])
-      for (const mode of ['--cutover', '--verify'])
-        expect(await rkv.import(...flags, mode)).toMatchObject(failed(7, 'ends in /0'));
+      for (const command of ['cutover', 'verify'])
+        expect(await rkv.migrate(command, ...flags)).toMatchObject(failed(7, 'ends in /0'));
     const write = async () => {
       for (; ; await sleep(5)) await redis.incr('n');
     };
@@ -324,8 +326,8 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
 
   it('lifts the pause of a dead cutover with an abort', async () => {
     const { redis, from } = await interruptCutover('before');
-    expect(await rkv.import('--abort')).toMatchObject(failed(0, 'again with --from'));
-    expect(await rkv.import('--abort', ...from)).toMatchObject(OK);
+    expect(await rkv.migrate('abort')).toMatchObject(failed(0, 'again with --from'));
+    expect(await rkv.migrate('abort', ...from)).toMatchObject(OK);
     expect([await redis.incr('n'), await rkv.target.incr('n')]).toEqual([101, 1]);
   });
 
@@ -337,11 +339,11 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
       await (await rkv.startFollowing(from)).kill();
       if (when !== 'whole')
         await Promise.race([dieIn('abortRestore', when), abortImport(rkv.client)]);
-      expect(await rkv.import('--abort')).toMatchObject(OK);
+      expect(await rkv.migrate('abort')).toMatchObject(OK);
       expect(await rkv.spools()).toEqual([]);
       await redis.multi().function('DELETE', 'old').function('LOAD', library('new', 'f')).exec();
       if (when === 'after') {
-        const flush = advice(await rkv.import(...from, '--follow'), /exec FUNCTION FLUSH/);
+        const flush = advice(await rkv.migrate('follow', ...from), /exec FUNCTION FLUSH/);
         expect(await rkv.cluster.rkv(...flush)).toMatchObject(OK);
       }
       await rkv.finish(await rkv.startFollowing(from), from);
@@ -353,7 +355,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     const { redis, from } = await rkv.startRedis();
     await redis.function('LOAD', library('new', 'f'));
     await rkv.target.function('LOAD', library('old', 'f'));
-    expect(await rkv.import(...from, '--verify')).toMatchObject({
+    expect(await rkv.migrate('verify', ...from)).toMatchObject({
       code: 8,
       stdout: expect.stringContaining('library: new'),
     });
@@ -362,7 +364,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     expect(await rkv.target.dbsize()).toBe(0);
     await rkv.cluster.rkv('exec', ...advice(refusal, /FUNCTION DELETE/), 'old');
     expect(await rkv.import(...from)).toMatchObject(OK);
-    expect(await rkv.import(...from, '--verify')).toMatchObject(OK);
+    expect(await rkv.migrate('verify', ...from)).toMatchObject(OK);
     expect(await rkv.cluster.rkv('export')).toMatchObject(failed(0, 'libraries are not exported'));
   });
 

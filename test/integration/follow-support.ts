@@ -1,4 +1,4 @@
-/** What the tests of `rkv import --follow` share. */
+/** What the tests of `rkv migrate follow` share. */
 import { once } from 'node:events';
 import { readdir, readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
@@ -24,7 +24,7 @@ export function advice({ stderr }: { stderr: string }, pattern: RegExp): string[
   expect(stderr).toMatch(pattern);
   return pattern.exec(stderr)![0].split(' ');
 }
-export const WITHOUT_SOURCE = /--cutover --without-source/;
+export const WITHOUT_SOURCE = /(?<=rkv migrate )cutover --without-source/;
 
 /** Makes writes whose loss or repetition changes the result. */
 export const count = (redis: Redis, key = 'n') =>
@@ -100,9 +100,13 @@ export class FollowFixture {
     return this.cluster.rkv('import', ...args);
   }
 
+  migrate(...args: string[]) {
+    return this.cluster.rkv('migrate', ...args);
+  }
+
   follow(args: readonly string[], options?: RunOptions) {
-    const flags = ['--follow', '--json', '--cluster', this.cluster.name];
-    const child = this.sandbox.start(['import', ...flags, ...args], options);
+    const flags = ['--json', '--cluster', this.cluster.name];
+    const child = this.sandbox.start(['migrate', 'follow', ...flags, ...args], options);
     const lines: string[] = [];
     let stdout = '';
     createInterface(child.stderr!).on('line', (line) => lines.push(line));
@@ -151,14 +155,14 @@ export class FollowFixture {
     const [cutover] = await Promise.all([
       this.sandbox.json<{ waitedMs: number; pausedUntil: string | null }>(
         [
-          ...['import', '--cutover', '--cluster', this.cluster.name],
+          ...['migrate', 'cutover', '--cluster', this.cluster.name],
           ...['--wait-timeout', `${PATIENCE_MS}ms`, ...from, ...flags],
         ],
         { timeoutMs: PATIENCE_MS },
       ),
       importer.exited.then(({ code, stderr }) => expect(code, stderr).toBe(0)),
     ]);
-    const { code, stdout, stderr } = await this.import(...from, '--verify', '--json');
+    const { code, stdout, stderr } = await this.migrate('verify', ...from, '--json');
     expect(code, stdout + stderr).toBe(0);
     expect(JSON.parse(stdout).differences).toEqual([]);
     return cutover;

@@ -1,4 +1,4 @@
-/** `rkv import --follow` with a real Redis. Versions, topologies and more failures are in test/long. */
+/** `rkv migrate follow` with a real Redis. Versions, topologies and more failures are in test/long. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -48,7 +48,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     importer.child.kill('SIGSTOP');
     const frozenAt = Date.now();
     let acknowledged = await redis.incr('hot');
-    const cutOver = () => rkv.import(...from, '--cutover', '--wait-timeout', '1ms');
+    const cutOver = () => rkv.migrate('cutover', ...from, '--wait-timeout', '1ms');
     expect(await cutOver()).toMatchObject(failed(5, 'did not catch up'));
     const write = async () => {
       for (;;) acknowledged = await redis.incr('hot');
@@ -68,7 +68,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     const { pausedUntil } = await rkv.finish(importer, from, '--pause', '10m');
     expect(Date.parse(pausedUntil!)).toBeGreaterThan(Date.now());
     expect(await rkv.target.incr('hot')).toBe(acknowledged + 1);
-    expect(await rkv.import('--abort')).toMatchObject(failed(1, 'not following'));
+    expect(await rkv.migrate('abort')).toMatchObject(failed(1, 'not following'));
     await expect
       .poll(importMetrics, { timeout: 30_000 })
       .toEqual({ open: 0, following: 0, lag: 0 });
@@ -106,7 +106,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
       (await rkv.client.admin.status()).findings?.find(({ kind }) => kind === 'importer-stopped');
     await expect
       .poll(finding, { timeout: 60_000, interval: 500 })
-      .toMatchObject({ remedy: expect.stringContaining('`rkv import --from URL --follow` again') });
+      .toMatchObject({ remedy: expect.stringContaining('`rkv migrate follow --from URL` again') });
     expect(await health()).toContain('degraded: no importer has been active');
     const resumed = await rkv.startFollowing(from);
     expect(await finding()).toBeUndefined();
@@ -135,10 +135,10 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     signalNodes('SIGCONT');
     await rkv.startRedis([], undefined, port);
 
-    const refusal = await rkv.import(...from, '--follow');
+    const refusal = await rkv.migrate('follow', ...from);
     expect(refusal).toMatchObject(failed(7, 'only copy'));
     expect(await rkv.client.call('EXISTS', ['n', 'last'])).toBe(1);
-    expect(await rkv.import(...from, ...advice(refusal, WITHOUT_SOURCE))).toMatchObject(
+    expect(await rkv.migrate(...advice(refusal, WITHOUT_SOURCE), ...from)).toMatchObject(
       failed(0, 'lacks any writes after'),
     );
     expect(await rkv.client.call('INCR', ['n'])).toBe(2101);

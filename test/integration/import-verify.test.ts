@@ -1,4 +1,4 @@
-/** `rkv import --verify`, against real Redis servers. */
+/** `rkv migrate verify`, against real Redis servers. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
@@ -56,10 +56,10 @@ const run = (redis: Redis, script: string, key = '') =>
 
 async function verify(url: string, ...args: string[]) {
   const { code, stdout, stderr } = await cluster.rkv(
-    'import',
+    'migrate',
+    'verify',
     '--from',
     url,
-    '--verify',
     '--json',
     ...args,
   );
@@ -72,14 +72,14 @@ async function verify(url: string, ...args: string[]) {
 }
 
 async function follow(url: string) {
-  const flags = ['--follow', '--again', '--cluster', cluster.name];
-  const child = sandbox.start(['import', '--from', url, ...flags]);
+  const flags = ['--again', '--cluster', cluster.name];
+  const child = sandbox.start(['migrate', 'follow', '--from', url, ...flags]);
   const closed = once(child, 'close');
   const stop = () => {
     child.kill('SIGKILL');
     return closed;
   };
-  cleanups.push(() => cluster.rkv('import', '--abort'), stop);
+  cleanups.push(() => cluster.rkv('migrate', 'abort'), stop);
   await waitFor('the copy', async () => (await ours.dbsize()) > 0);
   return stop;
 }
@@ -166,7 +166,7 @@ describe.skipIf(!HAS_SERVERS)('without a follower', () => {
     await run(redis, `MSET ${MANY}; SELECT 3; SET k v EX 999; SET lost v`);
     await run(ours, 'SET k v EX 999');
     const args = ['--from', `${url}/3`, '--database', '0', '--ttl-tolerance', '1m'];
-    expect(await cluster.rkv('import', '--verify', ...args)).toMatchObject({
+    expect(await cluster.rkv('migrate', 'verify', ...args)).toMatchObject({
       code: 8,
       stdout: 'missing: key "lost" in database 0\ncompared 1 key: 1 difference\n',
     });
@@ -264,7 +264,7 @@ describe.skipIf(!HAS_SERVERS)('while following', () => {
       await stopFollower();
       await redis.incr('hot');
       expect(
-        await cluster.rkv('import', '--from', url, '--verify', '--wait-timeout', '100ms'),
+        await cluster.rkv('migrate', 'verify', '--from', url, '--wait-timeout', '100ms'),
       ).toMatchObject({
         code: 5,
         stderr: expect.stringContaining('did not catch up'),

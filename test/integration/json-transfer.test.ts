@@ -78,12 +78,12 @@ it.each(['ndjson', 'rdb'])('exports and imports %s', async (format) => {
 });
 
 it('imports from a server, and verifies the copy', async () => {
-  const from = ['import', '--from', `redis://${source.nodes[0]!.addresses.redis}`];
-  await succeed(target, ...from);
+  const from = ['--from', `redis://${source.nodes[0]!.addresses.redis}`];
+  await succeed(target, 'import', ...from);
   await expectAllCopied();
-  await succeed(target, ...from, '--verify');
+  await succeed(target, 'migrate', 'verify', ...from);
   await target.client.call('JSON.SET', ['exact', '$["2"]', '1']);
-  const { stdout } = await target.rkv(...from, '--verify', '--json');
+  const { stdout } = await target.rkv('migrate', 'verify', ...from, '--json');
   expect(JSON.parse(stdout).differences).toMatchObject([{ key: 'exact', kind: 'value' }]);
 });
 

@@ -55,7 +55,7 @@ describe.skipIf(!canRun(REDIS, ['--version']))('the largest elements', { timeout
     await run('backup', 'restore', 'data.rkvb');
     for (const key of await redis.keys('*'))
       await rkv.target.restore(key, 0, await rkv.target.dumpBuffer(key), 'REPLACE');
-    await run('import', ...from, '--verify');
+    await run('migrate', 'verify', ...from);
   });
 
   it('survive being written while rkv follows', async () => {

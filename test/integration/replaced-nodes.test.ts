@@ -73,7 +73,7 @@ it.skipIf(!REDIS_SERVER)(
       '--endpoints',
       cluster.nodes[0]!.addresses.grpc!,
     ];
-    const importerPrints = start('import', '--follow', '--json', ...flags);
+    const importerPrints = start('migrate', 'follow', '--json', ...flags);
     await importerPrints('"phase":"following"');
 
     await replaceAllNodes(cluster);

@@ -1,4 +1,4 @@
-/** `rkv import --follow` with every supported server and topology, and with failures. */
+/** `rkv migrate follow` with every supported server and topology, and with failures. */
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer } from 'node:net';
@@ -78,11 +78,11 @@ describe('caveats', () => {
       await first.prints('another result for JSON.NUMINCRBY');
       await first.kill();
       await rkv.startFollowing(from);
-      const refusal = await rkv.import(...from, '--cutover', '--pause', '10m');
+      const refusal = await rkv.migrate('cutover', ...from, '--pause', '10m');
       expect(refusal).toMatchObject(failed(7, 'JSON.NUMINCRBY of key "k"'));
       await redis.set('unpaused', 1);
       expect(
-        await rkv.import(...from, ...advice(refusal, /--cutover --accept-uncertain/)),
+        await rkv.migrate(...advice(refusal, /cutover --accept-uncertain/), ...from),
       ).toMatchObject(failed(0, '1 JSON write differently'));
       expect(await rkv.target.incr('unpaused')).toBe(2);
     },
@@ -107,7 +107,7 @@ describe('caveats', () => {
       );
       const importer = await rkv.startFollowing(from);
       for (const { code, stderr } of [
-        await rkv.import(...from, '--cutover'),
+        await rkv.migrate('cutover', ...from),
         await importer.exited,
         await rkv.import(...from),
       ]) {
@@ -144,7 +144,7 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     await stop();
     await count(master.redis);
     await rkv.follow(from).until(has('n', 100));
-    expect(await rkv.import(...from, '--abort')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('abort', ...from)).toMatchObject({ code: 0 });
     expect(await rkv.import(...from)).toMatchObject({
       stderr: expect.stringContaining('name another node'),
     });
@@ -166,9 +166,9 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
       ...['--from-cacert', certificates.path('ca.crt')],
     ];
     const importer = await rkv.startFollowing([...from, '--database', '0']);
-    expect(await rkv.import(...from, '--follow')).toMatchObject(failed(7, 'other databases'));
+    expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(7, 'other databases'));
     await redis.multi().move('moved', 1).incr('n').select(0).incr('other').exec();
-    expect(await rkv.import(...from, '--cutover')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('cutover', ...from)).toMatchObject({ code: 0 });
     expect(await importer.exited).toMatchObject({ code: 0 });
     expect((await rkv.target.keys('*')).sort()).toEqual(['copied', 'n']);
   });
@@ -188,7 +188,7 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     rkv.cleanups.push(() => sentinel.kill() && sentinel);
     await rkv.connect(port, { password: 'watch' }).ping();
     const from = ['--from', `redis://127.0.0.1:${port}`, '--from-sentinel', 'main'];
-    expect(await rkv.import(...from, '--follow')).toMatchObject(failed(4, 'SENTINEL_PASSWORD'));
+    expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(4, 'SENTINEL_PASSWORD'));
     rkv.sandbox.env.RKV_FROM_SENTINEL_PASSWORD = 'watch';
     const importer = await rkv.startFollowing(from);
     await count(master.redis);
@@ -229,9 +229,9 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     await write(replica.redis);
     await importer.until(has('b', 300));
     expect(await rkv.importId()).toBe(id);
-    expect(await rkv.import(...low.from, '--verify')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('verify', ...low.from)).toMatchObject({ code: 0 });
     expect(
-      await rkv.import(...low.from, '--cutover', '--without-source', '--allow-incomplete'),
+      await rkv.migrate('cutover', ...low.from, '--without-source', '--allow-incomplete'),
     ).toMatchObject(failed(7, 'Redis is up'));
 
     const slot = keySlot(Buffer.from('a'));
@@ -239,7 +239,7 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     await high.redis.cluster('SETSLOT', slot, 'MIGRATING', replica.id);
     await high.redis.call('MIGRATE', '127.0.0.1', replica.port, '', 0, 9000, 'KEYS', 'a', '{a}log');
     await importer.prints('migrating slots; waiting');
-    expect(await rkv.import(...high.from, '--cutover', '--wait-timeout', '1ms')).toMatchObject({
+    expect(await rkv.migrate('cutover', ...high.from, '--wait-timeout', '1ms')).toMatchObject({
       code: 5,
     });
     for (const { redis } of [replica, high])
@@ -285,7 +285,7 @@ describe.skipIf(!REDIS_SERVER)('a racing cutover', () => {
         await redis.incr('late');
       });
       await expect(cutOver(rkv.client, options)).rejects.toThrow('written to during the cutover');
-      expect((await rkv.import(...from, '--cutover')).stderr).toContain('an earlier command');
+      expect((await rkv.migrate('cutover', ...from)).stderr).toContain('an earlier command');
     },
   );
 });
@@ -306,15 +306,15 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
     await first.until(() => rkv.target.dbsize());
     await first.kill();
     await redis.multi().incr('n').select(0).expire('session', 9000).exec();
-    const cutover = await rkv.import(...from, '--cutover', '--pause', '1h', '--wait-timeout', '1s');
+    const cutover = await rkv.migrate('cutover', ...from, '--pause', '1h', '--wait-timeout', '1s');
     expect(cutover).toMatchObject(failed(5, 'bytes behind'));
     await redis.set('unpaused', 1);
     await waitFor('the old expiry', async () => (await rkv.target.get('session')) === null);
     await rkv.finish(rkv.follow(from), from);
     expect(await rkv.target.get('session')).toBe('1');
     expect(await redis.info('stats')).toContain('sync_full:1\r');
-    expect(await rkv.import(...from, '--cutover')).toMatchObject({ code: 0 });
-    expect(await rkv.import(...from, '--follow', '--again')).toMatchObject(failed(7, 'not empty'));
+    expect(await rkv.migrate('cutover', ...from)).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('follow', ...from, '--again')).toMatchObject(failed(7, 'not empty'));
   });
 
   it('does not bring back finished jobs when it is restarted after the cutover', async () => {
@@ -323,7 +323,7 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
     await rkv.finish(await rkv.startFollowing(from), from);
     expect(await rkv.target.lpop('jobs')).toBe('pay');
     await expect(rkv.startFollowing(from)).rejects.toThrow();
-    expect(await rkv.import(...from, '--follow')).toMatchObject(failed(7, 'already been cut over'));
+    expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(7, 'already been cut over'));
     expect(await rkv.target.lpop('jobs')).toBeNull();
     expect(await redis.info('stats')).toContain('sync_full:1\r');
     await rkv.finish(await rkv.startFollowing([...from, '--again']), from);
@@ -431,13 +431,13 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
       .exec();
     expect(await first.exited).toMatchObject(failed(2, 'cannot apply SADD to key \\"wide\\"'));
     expect(await rkv.target.exists('n')).toBe(0);
-    expect(await rkv.import('--abort')).toMatchObject({ code: 0 });
-    expect(await rkv.import(...from, '--follow')).toMatchObject(failed(2, '--skip-unsupported'));
+    expect(await rkv.migrate('abort')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(2, '--skip-unsupported'));
     const second = await rkv.startFollowing([...from, '--skip-unsupported']);
     expect(await rkv.target.keys('*')).toEqual(['n']);
-    expect(await rkv.import('--abort')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('abort')).toMatchObject({ code: 0 });
     expect(await second.exited).toMatchObject(failed(7, 'aborted'));
-    expect(await rkv.import(...from, '--cutover')).toMatchObject(failed(1, 'not following'));
+    expect(await rkv.migrate('cutover', ...from)).toMatchObject(failed(1, 'not following'));
     expect(await rkv.target.incr('n')).toBe(1);
   });
 
@@ -452,9 +452,9 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
 
   it('changes nothing if the source is unreachable or forbids PSYNC', async () => {
     const { from, stop } = await rkv.startRedis(['--rename-command', 'PSYNC', '']);
-    expect(await rkv.import(...from, '--follow')).toMatchObject(failed(4, 'rkv import dump.rdb'));
+    expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(4, 'rkv import dump.rdb'));
     await stop();
-    expect(await rkv.import(...from, '--follow')).toMatchObject({ code: 3 });
+    expect(await rkv.migrate('follow', ...from)).toMatchObject({ code: 3 });
     expect(await rkv.importId()).toBeUndefined();
   });
 });

@@ -56,7 +56,7 @@ const kindOf = (restore: BackupRef | null): string =>
 function notEmpty(restore: BackupRef, reason: string): RkvError {
   const message = `cannot ${kindOf(restore)} into a cluster that is not empty: ${reason}`;
   const hint = isImport(restore)
-    ? 'import into a new cluster, or without --follow to keep the keys of this one'
+    ? 'migrate into a new cluster, or use rkv import to keep the keys of this one'
     : "restore only the missing keys with 'rkv backup restore-keys SOURCE --existing keep', or restore into a new cluster";
   return new RkvError('CONFLICT', message, { hint });
 }

@@ -66,21 +66,21 @@ function importFinding({ status, metadata, reports, now }: Observations): Cluste
       summary: `No importer has been active for ${seconds(silenceMs)}. The cluster is read-only, and gets no writes from Redis.`,
       remedy:
         metadata.restore?.phase === 'aborting'
-          ? 'An abort was interrupted. Run `rkv import --abort` again.'
-          : 'Run `rkv import --from URL --follow` again with the same flags. `rkv import --abort` gives up, and deletes the imported keys.',
+          ? 'An abort was interrupted. Run `rkv migrate abort` again.'
+          : 'Run `rkv migrate follow --from URL` again with the same flags. `rkv migrate abort` gives up, and deletes the imported keys.',
     };
   if (appliedUntil > 0 && lagMs >= IMPORT_LAG_MS)
     return {
       kind: 'import-behind',
       summary: `The cluster is read-only, and ${seconds(lagMs)} behind the Redis server that it follows.`,
       remedy:
-        "The importer's output says whether it is catching up or cannot reach Redis. If Redis is lost for good, run `rkv import --from URL --cutover --without-source`.",
+        "The importer's output says whether it is catching up or cannot reach Redis. If Redis is lost for good, run `rkv migrate cutover --from URL --without-source`.",
     };
   return {
     kind: 'importing',
     summary: 'The cluster is read-only while it follows a Redis server.',
     remedy:
-      'End the import with `rkv import --from URL --cutover`, or discard it with `rkv import --abort`.',
+      'End the import with `rkv migrate cutover --from URL`, or discard it with `rkv migrate abort`.',
   };
 }
 

@@ -1,5 +1,5 @@
 /**
- * `rkv import --follow` writes import batches: an RKV.EXEC whose first member is RKV.IMPORT. Such a batch
+ * `rkv migrate follow` writes import batches: an RKV.EXEC whose first member is RKV.IMPORT. Such a batch
  * is all-or-nothing, and sees expired data as alive. See docs/adr/0042-following-redis.md.
  */
 

@@ -100,13 +100,13 @@ const snapshotCommand = (name: string, since: string, ...flags: 'no_multi'[]): C
     ),
 });
 
-const FOLLOW_COMMAND = 'rkv import --from redis://HOST:PORT --follow';
+const FOLLOW_COMMAND = 'rkv migrate follow --from redis://HOST:PORT';
 
 /** NO ONE fails too, since an OK would let a cutover script believe that it has ended an import. */
 const replicaOfCommand = (name: string, since: string): Command => ({
   flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
   since,
-  summary: 'Not supported; use rkv import.',
+  summary: 'Not supported; use rkv migrate follow.',
   differs: `To copy a running Redis, use \`${FOLLOW_COMMAND}\`.`,
   alwaysFails: true,
   handle: () =>

@@ -476,7 +476,7 @@ const METRICS_BY_NAME = {
     },
   ),
   rkv_import_open: gauge(
-    '1 from the start of `rkv import --follow` until its cutover or abort.',
+    '1 from the start of `rkv migrate follow` until its cutover or abort.',
     (scrape) => Number(openImportId(scrape) !== null),
   ),
   rkv_import_following: gauge(

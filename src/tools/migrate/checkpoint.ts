@@ -1,4 +1,4 @@
-/** The position of `rkv import --follow`, which the cluster stores atomically with the data. */
+/** The position of `rkv migrate follow`, which the cluster stores atomically with the data. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
@@ -25,7 +25,7 @@ export const MAX_SOURCE_TIMEOUT_MS = 5000;
 export const HISTORY_LOST =
   'Redis no longer has the replication history that rkv followed, so rkv may have the only copy of its data';
 export const WITHOUT_SOURCE_HINT =
-  'if Redis or its data is lost for good and no replica takes over, keep what rkv has received with --cutover --without-source';
+  'if Redis or its data is lost for good and no replica takes over, keep what rkv has received with rkv migrate cutover --without-source and the same --from';
 
 /** A position in the replication stream of one master. */
 export interface Position {
@@ -266,7 +266,7 @@ export async function awaitCaughtUp(
     throw new RkvError('TIMEOUT', `the import did not catch up in time: it is ${state}`, {
       hint: isLost
         ? `check the address; ${WITHOUT_SOURCE_HINT}`
-        : 'check that rkv import --follow is running',
+        : 'check that rkv migrate follow is running',
     });
   }
 }

@@ -90,7 +90,7 @@ export function cannotApply(command: Command, offset: number, reason: string): R
     'USAGE',
     `cannot apply ${name.toUpperCase().replace('|', ' ')}${target}, at replication offset ${offset}: ${reason}`,
     {
-      hint: 'stop the application from sending it, run rkv import --abort with the same --from, and follow again',
+      hint: 'stop the application from sending it, run rkv migrate abort with the same --from, and follow again',
     },
   );
 }

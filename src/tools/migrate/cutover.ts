@@ -1,4 +1,4 @@
-/** Ends `rkv import --follow`. These functions talk to rkv and the source, never to the importer. */
+/** Ends `rkv migrate follow`. These functions talk to rkv and the source, never to the importer. */
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -199,7 +199,7 @@ function refuseUncertainWrites(checkpoint: Checkpoint | null): void {
     'CONFLICT',
     `rkv may have replayed ${count} of Valkey's JSON writes differently, first ${first}`,
     {
-      hint: 'stop the writes, compare the data with --verify, and then use --cutover --accept-uncertain',
+      hint: 'stop the writes, compare the data with rkv migrate verify, and then run rkv migrate cutover --accept-uncertain',
     },
   );
 }
@@ -225,7 +225,7 @@ async function drainAndFinish(
   };
   const catchUp = () =>
     awaitCaughtUp(client, source, deadline - performance.now(), () =>
-      reportWait('waiting for rkv to catch up; rkv import --follow must be running'),
+      reportWait('waiting for rkv to catch up; rkv migrate follow must be running'),
     );
   const stillWritten = (): RkvError => {
     reportWait('waiting for the writes to Redis to stop');
@@ -292,7 +292,7 @@ async function drainAndFinish(
     if (paused.size === 0) return thrown;
     const { code, message } = toRkvError(thrown);
     return new RkvError(code, `${message}; Redis may still be paused`, {
-      hint: 'run this again, or go back to Redis with rkv import --abort and the same --from',
+      hint: 'run this again, or go back to Redis with rkv migrate abort and the same --from',
     });
   };
   const unpauseAndThrow = async (error: unknown): Promise<never> => {
@@ -320,7 +320,7 @@ async function drainAndFinish(
   const hasChanged = final.some(
     ({ changes }, i) => changes !== 0 && changes !== sample[i]?.changes,
   );
-  const hint = 'stop its clients, and list what rkv lacks with rkv import --verify';
+  const hint = 'stop its clients, and list what rkv lacks with rkv migrate verify';
   const concernsImport = () =>
     hasLaterWrite(client, masters[0] as RedisMaster, checkpoint).catch(({ message }) => {
       throw new RkvError(

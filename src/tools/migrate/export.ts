@@ -62,7 +62,7 @@ export async function* scanCluster(
 /**
  * The result is not a snapshot: each key, and each part of a large one, is read separately.
  *
- * @throws {RkvError} `NOT_READY` while `rkv import --follow` is copying keys.
+ * @throws {RkvError} `NOT_READY` while `rkv migrate follow` is copying keys.
  */
 export async function exportKeys(client: Client, options: ExportOptions): Promise<Totals> {
   if (!options.rdb && !options.prefix && (await ifAllowed(readLibraries(client)))?.length)

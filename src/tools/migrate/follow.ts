@@ -1,5 +1,5 @@
 /**
- * `rkv import --follow`: copies a snapshot of every master, then applies their command streams.
+ * `rkv migrate follow`: copies a snapshot of every master, then applies their command streams.
  *
  * A link is the replication connection to one master. The spool is a local directory of snapshots and
  * streams. The checkpoint, stored in rkv, records how far the import has come:
@@ -365,7 +365,9 @@ export class Follower {
     for (const write of batch.flatMap(({ uncertain }) => uncertain)) {
       tally = { count: (tally?.count ?? 0) + 1, first: tally?.first ?? write };
       if (tally.count <= MAX_UNCERTAIN_WARNINGS)
-        this.#options.warn(`rkv may get another result for ${write}; check it with --verify`);
+        this.#options.warn(
+          `rkv may get another result for ${write}; check it with rkv migrate verify`,
+        );
     }
     return tally;
   }
@@ -426,7 +428,7 @@ export class Follower {
     if (checkpoint === null || hasKeptHistory(checkpoint, source)) return;
     if (id === this.#options.discardsCopy) return;
     throw new RkvError('CONFLICT', HISTORY_LOST, {
-      hint: `${WITHOUT_SOURCE_HINT}; if Redis has the right data, copy it again with --follow --discard-copy ${id}`,
+      hint: `${WITHOUT_SOURCE_HINT}; if Redis has the right data, copy it again with rkv migrate follow --discard-copy ${id}`,
     });
   }
 
@@ -461,7 +463,7 @@ export class Follower {
         'CONFLICT',
         'cannot import into a cluster that is not empty: it has function libraries',
         {
-          hint: 'import without --follow to keep them, or delete them with: rkv exec FUNCTION FLUSH',
+          hint: 'use rkv import to keep them, or delete them with: rkv exec FUNCTION FLUSH',
         },
       );
     await this.#refuseAfterCutover();

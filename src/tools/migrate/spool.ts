@@ -1,5 +1,5 @@
 /**
- * What `rkv import --follow` has received from Redis but not yet applied. It outlives the importer,
+ * What `rkv migrate follow` has received from Redis but not yet applied. It outlives the importer,
  * since it is the only copy of that data once the source is lost.
  *
  *     rkv-import-UUID/OWNER/M.rdb                   the snapshot of master M, until it is loaded

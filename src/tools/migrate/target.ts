@@ -42,7 +42,7 @@ export async function withCompleteKeys<T>(
   });
   if (open && open.checkpoint?.phase !== 'following')
     throw new RkvError('NOT_READY', 'the cluster has only part of the keys that it is importing', {
-      hint: 'wait until rkv import --follow has copied them',
+      hint: 'wait until rkv migrate follow has copied them',
     });
   const result = await read();
   if (!open) return result;

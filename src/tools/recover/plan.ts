@@ -263,8 +263,8 @@ function* findWarnings(
   if (cordonedNodes.length > 0) yield 'Surviving nodes that were cordoned are uncordoned.';
   if (restore?.backupId === IMPORT_BACKUP_ID && isUnfinished(restore))
     yield restore.phase === 'finishing'
-      ? 'A cutover is unfinished. Run `rkv import --from URL --cutover` again, then --verify.'
-      : 'An import was unfinished, and may have lost writes. Run `rkv import --from URL --follow` to copy again, or --abort.';
+      ? 'A cutover is unfinished. Run `rkv migrate cutover --from URL` again, then `rkv migrate verify`.'
+      : 'An import was unfinished, and may have lost writes. Run `rkv migrate follow --from URL` to copy again, or `rkv migrate abort`.';
   else if (restore !== undefined && isUnfinished(restore))
     yield 'A restore is unfinished. Run `rkv backup restore` again, or `rkv backup abort-restore`.';
   // In these phases, running the restore again loads nothing.

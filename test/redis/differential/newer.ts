@@ -50,7 +50,7 @@ export const NEWER: readonly Expected[] = [
   step('MSETEX 2 m:a 3 m:c 4 XX', ':0\r\n'),
   step('EXPIRETIME m:a', ':4102444800\r\n'),
   // Replaced by the import
-  step('REPLICAOF localhost 6379', /^-ERR .* rkv import --from redis:\S+ --follow\r\n$/),
+  step('REPLICAOF localhost 6379', /^-ERR .* rkv migrate follow --from redis:\S+\r\n$/),
   step('SLAVEOF NO ONE', /^-ERR SLAVEOF is not supported/),
   // digests (Redis 8.4)
   step('SET {n}k hello', '+OK\r\n'),

@@ -186,7 +186,7 @@ it('tells a dead importer from one that copies or lags', async () => {
   };
   expect(await pollFor(70_000)).toEqual(['importing']);
   await scenario.advance(SETTLE_MS);
-  await expectFinding('importer-stopped', [], '--follow` again', 'degraded');
+  await expectFinding('importer-stopped', [], '`rkv migrate follow --from URL` again', 'degraded');
 
   const appliedUntil = scenario.node(1).running!.raftStore!.clusterClock.now();
   const header = importHeader(id, null, {

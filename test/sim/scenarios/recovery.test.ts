@@ -340,7 +340,7 @@ describe('after a loss of quorum', () => {
     const start = () => call(s, 1, ({ admin }) => admin.restore.start(request, 10_000));
     await start();
     await s.advance(500);
-    expect(warningsReport(await recover(s, [1]))).toContain('--from URL --follow');
+    expect(warningsReport(await recover(s, [1]))).toContain('rkv migrate follow --from URL');
     expect(await start()).toMatchObject({ id: 2, phase: 'loading' });
   });
 

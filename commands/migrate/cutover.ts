@@ -1,0 +1,132 @@
+import { Flags } from '@oclif/core';
+import { durationFlag } from '../../src/cli/client-command.js';
+import { exitOnSignal } from '../../src/cli/exit.js';
+import { FollowProgress } from '../../src/cli/follow-progress.js';
+import { ImportCommand, migrationFlags, waitTimeoutFlag } from '../../src/cli/import-command.js';
+import { count } from '../../src/cli/transfer.js';
+import { rkvHome } from '../../src/launcher/home.js';
+import type { Caveats } from '../../src/tools/migrate/checkpoint.js';
+import { describeOmission } from '../../src/tools/migrate/omissions.js';
+import type { RedisOptions } from '../../src/tools/migrate/redis-source.js';
+
+export default class MigrateCutover extends ImportCommand<typeof MigrateCutover> {
+  static override summary = 'Finish a migration, and make rkv writable';
+  static override description =
+    'Stop the writes to Redis first, or block them with --pause. The command waits until the writes have stopped and rkv has them all, ' +
+    'so "rkv migrate follow" must still be running. If that takes too long, it exits with 5, and rkv keeps following.';
+  static override examples = [
+    '<%= config.bin %> migrate cutover --from redis://localhost:6379',
+    '<%= config.bin %> migrate cutover --from redis://localhost:6379 --pause 10m',
+  ];
+  static override flags = {
+    ...migrationFlags,
+    'without-source': Flags.boolean({
+      description:
+        "Cut over after Redis was lost, with all that was received. Run it on the importer's machine.",
+      exclusive: ['pause'],
+    }),
+    'allow-incomplete': Flags.boolean({
+      description:
+        'Cut over even if received data is lost or cannot be applied, or a master is up and has keys',
+      dependsOn: ['without-source'],
+    }),
+    'accept-uncertain': Flags.boolean({
+      description:
+        "Cut over although rkv may have replayed some of Valkey's JSON writes differently. Verify first.",
+    }),
+    pause: durationFlag({
+      description:
+        "Block the writes to all of the source's databases for this long. Move its clients before that ends.",
+    }),
+    'wait-timeout': waitTimeoutFlag,
+    'spool-dir': Flags.string({
+      description: "With --without-source, where the importer's spool is, if it has moved",
+      helpValue: 'DIR',
+      dependsOn: ['without-source'],
+    }),
+  };
+
+  async run(): Promise<void> {
+    const source = await this.redisOptions(this.flags.from);
+    return this.flags['without-source']
+      ? this.#cutOverWithoutSource(source)
+      : this.#cutOver(source);
+  }
+
+  async #cutOver(source: RedisOptions): Promise<void> {
+    const { pause: pauseMs, 'wait-timeout': timeoutMs } = this.flags;
+    exitOnSignal(
+      `the cutover was interrupted${pauseMs ? ', and Redis may be paused' : ''}; run it again`,
+    );
+    if (pauseMs !== undefined && source.database !== null)
+      this.note('warning: --pause also blocks the writes to all other databases of Redis');
+    const { cutOver } = await import('../../src/tools/migrate/cutover.js');
+    const result = await this.withClient((client) =>
+      cutOver(client, {
+        source,
+        targetDatabase: this.flags.database,
+        pauseMs,
+        timeoutMs,
+        acceptsUncertain: this.flags['accept-uncertain'],
+        onWait: (message) => this.note(message),
+      }),
+    );
+    const pausedUntil = result.pausedUntil && new Date(result.pausedUntil).toISOString();
+    await this.print(
+      { cutover: true, ...result, pausedUntil },
+      { text: () => 'cut over: rkv accepts writes' },
+    );
+    this.#warnOfCaveats(result);
+    if (result.alreadyCutOver)
+      this.note('warning: an earlier command cut over; rkv lacks any writes to Redis since then');
+    if (pausedUntil)
+      this.note(`move all clients before ${pausedUntil}, when Redis resumes writing`);
+  }
+
+  async #cutOverWithoutSource(source: RedisOptions): Promise<void> {
+    exitOnSignal('the cutover was interrupted; run it again');
+    const { Follower } = await import('../../src/tools/migrate/follow.js');
+    const progress = new FollowProgress(this.structured);
+    const result = await this.withClient((client) => {
+      const follower = new Follower(client, {
+        source,
+        targetDatabase: this.flags.database ?? null,
+        startsAgain: false,
+        ignoresMaxMemory: false,
+        spoolDirectory: this.flags['spool-dir'] ?? rkvHome(),
+        onSkipped: this.reportSkipped,
+        warn: progress.warn,
+        // The key can no longer be fixed in Redis, and must not keep the others from being loaded.
+        onUnsupported: () => undefined,
+      });
+      const cutover = follower.cutOverWithoutSource(this.flags['allow-incomplete'] === true);
+      return progress.showDuring(cutover, () => follower.status);
+    });
+    const receivedUntil = result.receivedUntil && new Date(result.receivedUntil).toISOString();
+    await this.print(
+      { cutover: true, ...result, receivedUntil },
+      { text: () => 'cut over without the source: rkv accepts writes' },
+    );
+    if (result.alreadyCutOver)
+      this.note('warning: an earlier command cut over; this one applied nothing');
+    const offsets = result.masters.map(({ offset }) => offset).join(', ');
+    if (receivedUntil)
+      this.note(
+        `warning: rkv lacks any writes after replication offset ${offsets}: those since ${receivedUntil}, and earlier ones that Redis had not sent yet`,
+      );
+    for (const problem of result.problems) this.note(`warning: ${problem}`);
+    this.#warnOfCaveats(result);
+  }
+
+  #warnOfCaveats({ skipped, omitted, uncertainWrites }: Caveats): void {
+    for (const omission of omitted) this.note(`warning: ${describeOmission(omission)}`);
+    if (uncertainWrites !== null)
+      this.note(
+        `warning: rkv may have replayed ${count(uncertainWrites.count, 'JSON write')} differently, first ${uncertainWrites.first}`,
+      );
+    if (skipped > 0)
+      this.note(
+        `warning: rkv lacks ${count(skipped, 'skipped key')}, which the importer has listed`,
+      );
+  }
+}

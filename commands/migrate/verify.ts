@@ -1,0 +1,46 @@
+import { Flags } from '@oclif/core';
+import { durationFlag } from '../../src/cli/client-command.js';
+import { ImportCommand, migrationFlags, waitTimeoutFlag } from '../../src/cli/import-command.js';
+import { withTransferProgress } from '../../src/cli/transfer.js';
+
+const EXIT_DIFFERENCES = 8;
+
+export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
+  static override summary = 'Compare all keys with those of Redis';
+  static override description =
+    'Reads every key on both sides, and writes nothing. It works while rkv follows Redis, after the cutover, ' +
+    'and after "rkv import". Exits with 8 if any keys differ.';
+  static override examples = ['<%= config.bin %> migrate verify --from redis://localhost:6379'];
+  static override flags = {
+    ...migrationFlags,
+    'ttl-tolerance': durationFlag({
+      description: 'How much expiry times may differ',
+      default: 1000,
+      defaultHelp: async () => '1s',
+    }),
+    'wait-timeout': waitTimeoutFlag,
+    'skip-unsupported': Flags.boolean({
+      description: 'Accept missing keys of types and databases that rkv lacks',
+    }),
+  };
+
+  async run(): Promise<void> {
+    const source = await this.redisOptions(this.flags.from);
+    const { verifyImport } = await import('../../src/tools/migrate/verify.js');
+    const { describeVerification } = await import('../../src/cli/verification-view.js');
+    const options = {
+      database: this.flags.database,
+      ttlToleranceMs: this.flags['ttl-tolerance'],
+      waitTimeoutMs: this.flags['wait-timeout'],
+      skipUnsupported: this.flags['skip-unsupported'],
+    };
+    const result = await this.withClient((client) =>
+      withTransferProgress('verifying', (report) =>
+        verifyImport(client, source, { ...options, report }),
+      ),
+    );
+    await this.print(result, { text: () => describeVerification(result) });
+    if (result.differences.length > 0 || result.libraries?.length)
+      this.setExitCode(EXIT_DIFFERENCES);
+  }
+}
