@@ -9,6 +9,8 @@ const FRACTION_PATTERN = /^(0(\.\d+)?|1(\.0+)?)$/;
 
 export default class Bench extends ClientCommand<typeof Bench> {
   static override summary = 'Measure the throughput and latency of a cluster';
+  static override description =
+    'Sends only writes, unless you pass --reads. It deletes its keys afterward, unless you pass --keep.';
   static override examples = [
     '<%= config.bin %> bench --clients 64 --duration 10s',
     '<%= config.bin %> bench --clients 64 --in-flight 16 --reads 0.9',

@@ -7,7 +7,7 @@ import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.
 import type { Verdict } from '../src/tools/chaos/verdict.js';
 import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/workload-client.js';
 
-const faultFlag = (description: string) => Flags.boolean({ description, helpGroup: 'FAULTS' });
+const faultFlag = (description: string) => Flags.boolean({ description, helpGroup: 'FAULT' });
 const MAX_SEED = 2 ** 32 - 1;
 
 const VERDICT_EXIT_CODES: Readonly<Record<Verdict['kind'], number>> = {
@@ -42,7 +42,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
       multiple: true,
       description: 'Enable a fault type at this many faults per minute',
       helpValue: 'kill=10',
-      helpGroup: 'FAULTS',
+      helpGroup: 'FAULT',
     }),
     reshard: faultFlag('Split, merge and move shards and transfer leaders during the run'),
     via: Flags.option({

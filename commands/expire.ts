@@ -8,7 +8,7 @@ export default class Expire extends DataCommand<typeof Expire> {
   static override description = 'Exits with 1 if the key does not exist.';
   static override examples = ['<%= config.bin %> expire k 10s'];
   static override args = {
-    key: Args.string({ required: true, ignoreStdin: true }),
+    key: Args.string({ description: 'The key', required: true, ignoreStdin: true }),
     ttl: durationArg({
       required: true,
       ignoreStdin: true,

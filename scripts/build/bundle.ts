@@ -64,7 +64,12 @@ export async function bundleCli(): Promise<void> {
   rmSync(join(ROOT, 'dist/chunks'), { recursive: true, force: true });
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: [...commands, 'src/cli/main.ts', 'src/cluster/txn/long/worker-main.ts'],
+    entryPoints: [
+      ...commands,
+      'src/cli/main.ts',
+      'src/cli/help.ts',
+      'src/cluster/txn/long/worker-main.ts',
+    ],
     outbase: ROOT,
     outdir: 'dist',
     bundle: true,

@@ -5,16 +5,20 @@ import { parseOption } from '../config/parse.js';
 import { OPTION_NAMES, type OptionName, optionSpec } from '../config/specs.js';
 
 function helpGroupFor(name: OptionName): string {
-  if (/^(listen|advertise|insecure)[A-Z]/.test(name)) return 'ADDRESSES';
+  if (/^(listen|advertise|insecure)[A-Z]/.test(name)) return 'ADDRESS';
   if (name.startsWith('tls')) return 'TLS';
-  const isBasic = /^(nodeId|cluster(Name|Id)|dataDir|engine|shards|replicas|log[A-Z].*)$/.test(
-    name,
-  );
+  const isBasic =
+    /^(nodeId|cluster(Name|Id)|dataDir|engine|memory|shards|replicas|log[A-Z].*|adminPasswordFile)$/.test(
+      name,
+    );
   return isBasic ? 'NODE' : 'TUNING';
 }
 
-const helpValue = (spec: OptionSpec): string =>
-  spec.type === 'int' ? (spec.unit === 'count' ? '<n>' : `<${spec.unit}>`) : `<${spec.type}>`;
+const helpValue = (spec: OptionSpec): string => {
+  if (spec.type === 'enum') return spec.values.join('|');
+  if (spec.type === 'int') return spec.unit === 'count' ? '<n>' : `<${spec.unit}>`;
+  return `<${spec.type}>`;
+};
 
 function flagFor(name: OptionName) {
   const spec = optionSpec(name);

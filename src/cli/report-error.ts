@@ -15,7 +15,7 @@ interface OclifError {
 
 const HINTS: Partial<Record<ErrorCode, string>> = {
   UNREACHABLE: 'rkv cluster up',
-  TLS_FAILED: 'check --cacert and the other TLS flags in --help',
+  TLS_FAILED: 'check --cacert and the other TLS flags in rkv help flags',
   UNAUTHENTICATED: 'set RKV_USER and RKV_PASSWORD, or pass --user and --password-file',
   NO_CLUSTER: 'rkv cluster list',
   NO_LEADER: 'rkv status',
