@@ -125,9 +125,9 @@ shards: auto
 # an integer from 1 to 7 · --replicas · RKV_REPLICAS
 replicas: 3
 
-# Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, unless `rkv status` reports leases-off.
-# one of auto, on, off · dynamic · --leader-leases · RKV_LEADER_LEASES
-leaderLeases: auto
+# Let leaders serve reads without a quorum round trip, which assumes bounded clock drift.
+# one of on, off · dynamic · --leader-leases · RKV_LEADER_LEASES
+leaderLeases: on
 
 # Election timeout, a multiple of 50 ms, randomized up to twice this value. Use at least ten round trips between nodes, and the same value on all of them.
 # a duration from 250ms to 60000ms · --election-ms · RKV_ELECTION_MS

@@ -24,7 +24,6 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-          fetch-depth: 0 # The upgrade test builds the previous release from its commit.
       - uses: actions/setup-node@v4
         with:
           node-version: '20.19'

@@ -36,13 +36,11 @@ function logEvent(event: ArchiverEvent, isStructured: boolean): void {
   process.stderr.write(`${isStructured ? JSON.stringify({ time, ...event }) : text}\n`);
 }
 
-/** Waits briefly for the version, which a new or just upgraded cluster has yet to raise. */
+/** Waits briefly for a cluster that is still starting. */
 async function describeCluster(admin: AdminClient, timeoutMs: number) {
-  const { checkArchiveVersion } = await import('../../src/cluster/backup/archive-service.js');
-  const mayPass = ({ code, retryable }: RkvError): boolean => retryable || code === 'CONFLICT';
+  const mayPass = ({ retryable }: RkvError): boolean => retryable;
   return retryFor(Math.min(timeoutMs, STATUS_TIMEOUT_MS), RETRY_MS, mayPass, async () => {
     const { cluster } = await admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
-    checkArchiveVersion(cluster.version);
     return cluster;
   });
 }

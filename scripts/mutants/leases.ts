@@ -88,11 +88,6 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     find: 'this.#deps.usesLeases()',
     replace: 'true',
   }),
-  mutant('an upgrade turns it on', 'are off in an upgraded cluster', {
-    file: 'src/node/limits.ts',
-    find: 'bootstrapVersion >= STORED_VERSIONS.leasesByDefault',
-    replace: 'true',
-  }),
   mutant('linearizable reads rely on it', 'no read that guards a write', {
     file: READ_QUEUE,
     find: "read.mode.kind === 'lease' &&",

@@ -35,7 +35,7 @@ export interface OpenedBackup {
   readonly nodes: readonly number[];
   /** Upper bound on how long writes were paused, in milliseconds. */
   readonly pausedMs: number;
-  /** The revision of each shard, in bucket order. Empty if the node runs 1.0.0-rc.4 or earlier. */
+  /** The revision of each shard, in bucket order. */
   readonly position: readonly RangeRevision[];
 }
 

@@ -16,55 +16,17 @@
  * @see Pebble's format_major_version.go, for the idea of one list
  */
 
-/** The version of 1.0.0-rc.4. Data directories and peers below it are refused. */
-export const MIN_CLUSTER_VERSION = 11;
-const MAX_CLUSTER_VERSION = 12;
-/** The range of cluster versions that this build supports. */
-export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
-/** The advice for a cluster below `MIN_CLUSTER_VERSION`. */
-export const FINISH_UPGRADE_HINT = `finish an upgrade to 1.0.0-rc.4 first: run it on every node, without --hold-cluster-version, until cluster.version in 'rkv status -o json' is ${MIN_CLUSTER_VERSION}`;
+/**
+ * The version of 1.0.0, which needs no gate. It must never change: it is in a new cluster's first
+ * metadata, which bootstrap nodes of different releases must write identically. It is also the version
+ * of a data directory before its bootstrap.
+ */
+export const INITIAL_CLUSTER_VERSION = 13;
+const MAX_CLUSTER_VERSION = 13;
+/** The range of cluster versions that this build supports. Data directories and peers outside it are refused. */
+export const SUPPORTED_VERSIONS = { min: INITIAL_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
 
-/** Versions below or at the minimum that stored state still depends on. None of them may change. */
-export const STORED_VERSIONS = {
-  /**
-   * The version in a new cluster's first metadata, which every release must write identically. It is
-   * also that of a data directory before its bootstrap, and the `bootstrapVersion` if none is recorded.
-   */
-  initial: 9,
-  /** From this `bootstrapVersion`, `leaderLeases: auto` means on. */
-  leasesByDefault: 10,
-
-  // The gates below change how the metadata log applies. Every such log starts at `initial`, so they
-  // remain in use when it is replayed, and in a new cluster until all its nodes have registered.
-
-  /** Jobs choose their targets by `domainOverlap`, which respects the `host` label. */
-  hostLabel: 10,
-  /** A replace job also removes the replicas on other lost disks. */
-  severalLostDisks: 11,
-} as const;
-
-// Version 12, released in 1.0.0-rc.5.
-
-/** The answer to `delays` counts the node's link outages, and a node can be slow because of `flapping`. */
-export const FLAPPING_LINK_CLUSTER_VERSION = 12;
-
-/** Valkey's `server` alias in Lua. An older node could not open a stored library that uses it. */
-export const SERVER_ALIAS = {
-  clusterVersion: 12,
-  description: "the global variable 'server'",
-} as const;
-
-/** The call `fetchLog`, and snapshots from a learner, which repair a group that has no leader. */
-export const LOG_HANDOVER_CLUSTER_VERSION = 12;
-
-/** The cause `reads` of a slow node, which an older node can neither report nor probe for. */
-export const SLOW_READS_CLUSTER_VERSION = 12;
-
-/** The call `followerAcks`, by which WAIT counts the followers of a shard that another node leads. */
-export const FOLLOWER_ACKS_CLUSTER_VERSION = 12;
-
-/** Continuous backup: the archiver's lease in the metadata, marks, and the calls of the change feed. */
-export const ARCHIVE_CLUSTER_VERSION = 12;
-
-/** A forwarded script is named by its ID, and its source is sent to each node only once. */
-export const SCRIPT_ID_CLUSTER_VERSION = 12;
+// There are no gates yet. The first one starts the section of version 14, and has this form:
+//
+//   /** What the gate holds back. */
+//   export const SOME_FEATURE_CLUSTER_VERSION = 14;

@@ -234,7 +234,6 @@ export const FINDING_SEVERITY = {
   'cpu-contention': 'warning',
   'shared-host': 'warning',
   'balancer-off': 'info',
-  'leases-off': 'info',
   'backup-old': 'info',
   'no-replicas': 'info',
 } as const;

@@ -162,9 +162,10 @@ export function identifyProcess(pid: number): ProcessIdentity {
 const FILE_TIME_MARGIN_MS = 5000;
 
 /**
- * Completes an identity that was read from `file` and has no start time, as 1.0.0-rc.4 wrote it
- * without /proc. A process that is younger than the file has only inherited the PID. The bound never
- * makes a process the `same`, and if the clock misleads it, the kernel's locks still guard the stores.
+ * Completes an identity that was read from `file` and has no start time, because there is no /proc and
+ * `ps` failed when it was recorded. A process that is younger than the file has only inherited the PID.
+ * The bound never makes a process the `same`, and if the clock misleads it, the kernel's locks still
+ * guard the stores.
  */
 export function boundStartTime(identity: ProcessIdentity, file: string): ProcessIdentity {
   if (identity.startTicks !== null || identity.startedAt !== undefined) return identity;

@@ -73,17 +73,12 @@ export function defaultOptions(overrides: Partial<Options> = {}): Options {
   return { ...values, ...deriveLimits(values), ...overrides };
 }
 
-/**
- * Returns the options that are fixed when a data directory is created. With lease reads this
- * includes the election timeout, because a lease is only as safe as the shortest timeout among the
- * voters.
- */
+/** Returns the options that are fixed when a data directory is created. */
 export function immutableOptions(options: Options): ImmutableOptions {
   const immutable: Record<string, OptionValue> = { ...FORMAT_CONSTANTS };
   for (const name of OPTION_NAMES) {
     if (optionSpec(name).immutable === true) immutable[name] = options[name];
   }
-  if (options.leaseReads) immutable.electionMs = options.electionMs;
   return immutable;
 }
 
@@ -102,7 +97,5 @@ export function inheritStoredOptions(
     const value = stored.immutableOptions[name];
     if (value !== undefined && !isExplicit(name)) merged[name] = value;
   }
-  if (merged.electionMs !== options.electionMs)
-    merged.heartbeatMs = heartbeatMsFor(Number(merged.electionMs));
   return merged as unknown as Options;
 }

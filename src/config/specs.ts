@@ -130,17 +130,10 @@ export const OPTION_SPECS = {
   },
   leaderLeases: {
     type: 'enum',
-    values: ['auto', 'on', 'off'],
-    default: 'auto',
+    values: ['on', 'off'],
+    default: 'on',
     dynamic: true,
-    help: 'Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, unless `rkv status` reports leases-off.',
-  },
-  leaseReads: {
-    type: 'bool',
-    default: false,
-    immutable: true,
-    hidden: true,
-    help: 'Enabled the leases of 1.0.0-rc.2. New clusters use leaderLeases instead.',
+    help: 'Let leaders serve reads without a quorum round trip, which assumes bounded clock drift.',
   },
   electionMs: {
     ...duration(1000, { min: 250, max: 60_000 }),

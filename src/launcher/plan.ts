@@ -168,7 +168,7 @@ export function requireMatchingSpec(record: ClusterRecord, spec: ClusterSpec): v
       requestedShards > shards ? `shard split ${requestedShards}` : 'shard merge INTO FROM';
     throwMismatch('shards', recorded.shards, requestedShards, resizeHint(command));
   }
-  for (const name of ['replicas', 'engine', 'leaseReads'] as const) {
+  for (const name of ['replicas', 'engine'] as const) {
     if (!spec.explicitOptions.includes(name) || spec.options[name] === recorded[name]) continue;
     const hint = `another --name, or delete the cluster and its data: rkv cluster down --wipe --name ${record.name}`;
     throwMismatch(name, recorded[name], spec.options[name], hint);

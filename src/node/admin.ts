@@ -27,7 +27,6 @@ import { type BucketRange, contains } from '../shard/descriptor.js';
 import { type NodeId, nodeId, shardId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
 import { cordonNode, uncordonNode } from './cordon.js';
-import { usesLeases } from './limits.js';
 import { removeNode } from './remove-node.js';
 
 const TRANSFER_POLL_MS = 20;
@@ -102,7 +101,6 @@ async function diagnosedStatus(cluster: ClusterContext, timeoutMs: number): Prom
     metadata,
     reports,
     options,
-    usesLeases: usesLeases(options, meta.bootstrapVersion),
     now,
   });
   if (findings.length === 0) return status;

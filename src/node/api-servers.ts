@@ -239,7 +239,6 @@ function createNodeView(
     nodeId: node,
     clusterId,
     release: RELEASE,
-    clusterVersion: routing.clusterVersion,
     settings: admin.settings,
     sentinel,
     options,

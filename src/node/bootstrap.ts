@@ -8,12 +8,10 @@
  * because a node that disconnects may return with a different disk.
  */
 
-import { MIN_CLUSTER_VERSION, STORED_VERSIONS } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import { readIdentity, retireDataDir } from '../cluster/membership/data-dir.js';
-import { olderDirectoryError } from '../cluster/membership/identity-file.js';
 import { bootstrapClusterId, createInitialGroups } from '../cluster/membership/initial-groups.js';
-import { assert, must } from '../common/assert.js';
+import { must } from '../common/assert.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import { inheritStoredOptions } from '../config/options.js';
@@ -37,20 +35,8 @@ export async function bootstrapCluster(
   link: PeerLink,
 ): Promise<void> {
   const { self, dataDir, failure } = context;
-  const { bootstrap, options } = context.nodeOptions;
-  // For these options, 1.0.0-rc.2 created several shards, which this plan's shard would overlap. Only
-  // that release created such groups before recording the version.
-  const planDiffersFromRc2 = options.shards === 'auto' && (bootstrap?.size ?? 1) > options.replicas;
-  const hasGroups = storage.log.restored.groups.size > 0;
-  if (planDiffersFromRc2 && hasGroups && dataDir.identity.bootstrapVersion === undefined)
-    throw olderDirectoryError(options.dataDir, STORED_VERSIONS.initial);
-
   await waitForBootstrapNodes(context, link);
   const version = Math.min(maxClusterVersion(context), ...link.maxVersions.values());
-  assert(version >= MIN_CLUSTER_VERSION, 'the handshake refuses older peers');
-  // Recorded before any group exists, so that the check above passes if this node crashes now.
-  if (planDiffersFromRc2)
-    await dataDir.update({ bootstrapVersion: version, clusterVersion: version });
   meta.bootstrapVersion = version;
   const { groups, metadata } = planCluster(context);
   meta.adopt(metadata);

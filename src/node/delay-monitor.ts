@@ -3,10 +3,6 @@
  * links to them. Sets `NodeHealth.slowness` to the verdict of the `SlownessDetector`.
  */
 
-import {
-  FLAPPING_LINK_CLUSTER_VERSION,
-  SLOW_READS_CLUSTER_VERSION,
-} from '../api/cluster-versions.js';
 import { LARGE_TRANSFER_BYTES } from '../api/limits.js';
 import type { Slowness } from '../api/status.js';
 import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
@@ -115,7 +111,6 @@ export class DelayMonitor {
     this.#fetchDelays = messenger.define('delays', 'json', ({ probeDisk, probeReads }) => {
       if (probeDisk) this.#probeDisk();
       if (probeReads) this.#probeReads();
-      if (local.meta.clusterVersion < FLAPPING_LINK_CLUSTER_VERSION) return this.#delays;
       const { count, totalMs } = raftStore.heartbeats.outages;
       return { ...this.#delays, outages: { count, totalMs } };
     });
@@ -132,9 +127,7 @@ export class DelayMonitor {
   get #delays(): Delays {
     return {
       disk: this.#syncMs.median,
-      ...(this.#local.meta.clusterVersion >= SLOW_READS_CLUSTER_VERSION && {
-        reads: this.#longestReadMs.median,
-      }),
+      reads: this.#longestReadMs.median,
       link: this.#linkDelayMs,
       cpu: this.#cpuWaitMs.median,
       cores: this.#counters.process.cores,

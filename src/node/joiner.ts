@@ -6,7 +6,7 @@
  * always gets the same node ID.
  */
 
-import { FINISH_UPGRADE_HINT, SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
+import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
 import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
 import type { AssignedIdentity } from '../cluster/membership/data-dir.js';
 import type { Identity } from '../cluster/membership/identity-file.js';
@@ -66,7 +66,9 @@ export class Joiner {
       throw new RkvError(
         'CONFLICT',
         `the cluster is at version ${clusterVersion}, but this rkv supports versions from ${SUPPORTED_VERSIONS.min}`,
-        { hint: `run rkv node remove ${node}, and ${FINISH_UPGRADE_HINT}` },
+        {
+          hint: `run 'rkv node remove ${node}'; to move to this release, run 'rkv backup create' with the cluster's own release, then 'rkv backup restore' on a new cluster`,
+        },
       );
     }
     return { clusterVersion, clusterId, nodeId: nodeId(node), immutableOptions, seeds, former };

@@ -1,6 +1,5 @@
 /** Derives the limits of the RaftStore and the transport from the node's options. */
 
-import { STORED_VERSIONS } from '../api/cluster-versions.js';
 import { SLICE_MS } from '../common/steps.js';
 import { LOG_INDEX_BYTES_PER_ENTRY } from '../config/memory.js';
 import type { Options } from '../config/options.js';
@@ -43,17 +42,6 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
     budget: shortBudget(options.shortCommandSteps),
     runMs: SLICE_MS.replica,
   };
-}
-
-/**
- * Resolves `leaderLeases`. An upgrade must not add a clock assumption that the operator has not accepted.
- */
-export function usesLeases(
-  { leaderLeases, leaseReads }: Options,
-  bootstrapVersion: number,
-): boolean {
-  if (leaderLeases !== 'auto') return leaderLeases === 'on';
-  return leaseReads || bootstrapVersion >= STORED_VERSIONS.leasesByDefault;
 }
 
 export function transportLimits(options: Options): TransportLimits {

@@ -57,7 +57,7 @@ import { createAdmin } from './admin.js';
 import { startApiServers } from './api-servers.js';
 import { bootstrapCluster, resolveOrdinal } from './bootstrap.js';
 import { createConditionMeter } from './conditions.js';
-import { maxClusterVersion, type NodeContext, type StoreDamage } from './context.js';
+import type { NodeContext, StoreDamage } from './context.js';
 import { DamageMonitor } from './damage-monitor.js';
 import { DelayMonitor } from './delay-monitor.js';
 import { type Environment, openTls, systemEnvironment } from './environment.js';
@@ -65,7 +65,7 @@ import { FailureSignal, toNodeError } from './errors.js';
 import { faultyEnvironment } from './faults.js';
 import { onRaftStoreFatal } from './fence.js';
 import { Joiner } from './joiner.js';
-import { raftStoreLimits, usesLeases } from './limits.js';
+import { raftStoreLimits } from './limits.js';
 import { createLoadMeter } from './load-meter.js';
 import { type LocalState, openLocalState } from './local-state.js';
 import { startMemoryAccounting } from './memory.js';
@@ -416,7 +416,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
 function createRaftStore(
   context: NodeContext,
   { storage, meta, diskSpace }: LocalState,
-  { transport, maxVersions }: PeerLink,
+  { transport }: PeerLink,
   peers: PeerClient,
 ): RaftStore {
   const { memory, self, dataDir, nodeOptions, liveOptions, clock, logger, metrics } = context;
@@ -439,8 +439,7 @@ function createRaftStore(
     freeDiskBytes: () => diskSpace.availableBytes() ?? Infinity,
     headroomBytes: (shrinksData) => diskSpace.headroomBytes(shrinksData),
     clusterVersion: () => meta.clusterVersion,
-    peerVersion: (peer) => Math.min(maxClusterVersion(context), maxVersions.get(peer) ?? 0),
-    usesLeases: () => usesLeases(liveOptions.values, meta.bootstrapVersion),
+    usesLeases: () => liveOptions.values.leaderLeases === 'on',
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     keyspaceEvents: () => events.flags,
     openStateMachine: async (group, state) => {

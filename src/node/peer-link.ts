@@ -149,8 +149,7 @@ export async function openPeerLink(
       earlierBoots: boots.slice(1),
       earlierBootEnds: boots.slice(1).map((boot) => bootEnds?.[boot] ?? 0),
       get versions() {
-        // Peers store the minimum as their `bootstrapVersion`. Offering `MIN_CLUSTER_VERSION` would
-        // turn on leases in a cluster that began without them, so `checkPeer` refuses older peers.
+        // A peer that has joined adopts the minimum as its own `bootstrapVersion`.
         return { min: meta.bootstrapVersion, max: maxOfferedVersion() };
       },
       get metadataAt() {

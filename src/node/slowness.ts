@@ -12,8 +12,8 @@ import { Backoff } from '../common/backoff.js';
 export interface Delays {
   /** Milliseconds per WAL sync. */
   readonly disk: number;
-  /** Milliseconds of the longest store read in a second. Absent below cluster version 12. */
-  readonly reads?: number;
+  /** Milliseconds of the longest store read in a second. */
+  readonly reads: number;
   /** Milliseconds that a round trip to a quorum takes beyond its best time since the node started. */
   readonly link: number;
   /** Milliseconds per second that the main thread waited for a core. */
@@ -123,7 +123,7 @@ export class SlownessDetector {
       // A busy event loop is late to notice that a sync or a round trip has completed.
       disk: (own.disk - queuedBehindReadsMs(usage)) * usage.idleShare,
       link: own.link * usage.idleShare,
-      reads: unexplainedReadMs(own.reads ?? 0, usage),
+      reads: unexplainedReadMs(own.reads, usage),
       // A node that uses up the same quota as its peers have is saturated, not starved.
       cpu: usage.usedCores * SLOW_FACTOR < peerCores ? own.cpu : 0,
     };

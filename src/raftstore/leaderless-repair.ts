@@ -5,7 +5,6 @@
  * @see docs/adr/0056-repair.md
  */
 
-import { LOG_HANDOVER_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { isVoter } from '../raft/state.js';
 import type { GroupId, LogIndex, NodeId } from '../shard/ids.js';
 import type { RaftStoreContext } from './context.js';
@@ -31,13 +30,11 @@ export class LeaderlessRepair {
   }
 
   onTick(): void {
-    const { clock, heartbeats, peerVersion, onFatal } = this.#context;
+    const { clock, heartbeats, onFatal } = this.#context;
     if (clock.monotonic() < this.#nextCheckAt) return;
     this.#nextCheckAt = clock.monotonic() + CHECK_INTERVAL_MS;
     for (const [peer, groups] of heartbeats.behindGroups) {
       if (!groups?.length || this.#busyPeers.has(peer) || !heartbeats.isAlive(peer)) continue;
-      // The cluster's own version cannot rise while the metadata group needs this repair.
-      if (peerVersion(peer) < LOG_HANDOVER_CLUSTER_VERSION) continue;
       this.#busyPeers.add(peer);
       this.#repairWith(peer, groups).then(() => this.#busyPeers.delete(peer), onFatal);
     }

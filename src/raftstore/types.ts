@@ -131,8 +131,6 @@ export interface RaftStoreOptions {
   readonly freeDiskBytes: () => number;
   /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
-  /** The highest version that both this node and a peer agree to. */
-  readonly peerVersion: (peer: NodeId) => number;
   /** Whether the settings let this node's leaders rely on leases. May change at any time. */
   readonly usesLeases: () => boolean;
   /** The replicated difference between Unix time and cluster time. */

@@ -4,7 +4,6 @@
  * For a cross-shard write that index covers the intent, which holds the data.
  */
 
-import { FOLLOWER_ACKS_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import type { Reply } from '../api/reply.js';
 import type { ClusterContext } from '../cluster/context.js';
 import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
@@ -118,9 +117,7 @@ export class ReplicationWait {
 
   /** The count that a later report could bring, by this node's view of the voters. */
   #reachableWithoutReport(route: ShardRoute | null): number {
-    const { alive, clusterVersion } = this.#routing;
-    if (route === null || clusterVersion() < FOLLOWER_ACKS_CLUSTER_VERSION) return 0;
-    return route.nodes.filter(alive).length - 1;
+    return route === null ? 0 : route.nodes.filter(this.#routing.alive).length - 1;
   }
 }
 
@@ -148,9 +145,7 @@ export function defineReplicationWait(
   );
   const askLeader: AskLeader = async (query) => {
     const leader = routing.leader(query.group);
-    const mayAskPeers = routing.clusterVersion() >= FOLLOWER_ACKS_CLUSTER_VERSION;
     if (leader === null || !routing.alive(leader)) return null;
-    if (leader !== routing.node && !mayAskPeers) return null;
     return (await call(leader, query, ACK_POLL_MS + options.electionMs)) ?? null;
   };
   const pollsByShard = new Map<GroupId, Semaphore>();

@@ -3,7 +3,6 @@
  * Nodes are advertised by their cluster listener. A wildcard host is replaced by the node's peer
  * host or the address that the client connected to.
  */
-import { FOLLOWER_ACKS_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { isWildcard, splitAddress, unmapIpv4 } from '../common/address.js';
 
 /** One node's view of the shards and nodes. */
@@ -98,17 +97,14 @@ export function endpoints(
   return result;
 }
 
-type VersionedTopology = Topology & { clusterVersion(): number };
-
 /** The followers that have every acknowledged write: a quorum of the voters, minus the leader. */
 export const quorumFollowers = (voters: readonly number[]): number => voters.length >> 1;
 
-/** The count that WAIT can reach on node `via`, whichever shards the connection has written. */
-export function reachableFollowers(node: VersionedTopology, via = node.nodeId): number {
+/** The count that WAIT can reach, whichever shards the connection has written. */
+export function reachableFollowers(node: Topology): number {
   const live = new Set(node.nodes().flatMap(({ id, alive }) => (alive ? [id] : [])));
-  const mayAskPeers = node.clusterVersion() >= FOLLOWER_ACKS_CLUSTER_VERSION;
-  const counts = node.shards().map(({ leader, nodes }) => {
-    const countable = mayAskPeers || leader === via ? nodes.filter((id) => live.has(id)) : [];
+  const counts = node.shards().map(({ nodes }) => {
+    const countable = nodes.filter((id) => live.has(id));
     return Math.max(quorumFollowers(nodes), countable.length - 1);
   });
   return counts.length === 0 ? 0 : Math.min(...counts);
@@ -133,7 +129,7 @@ function limitLive(
  * @param isUp - Whether the caller reports a replica as usable. By default, whether it is alive.
  */
 export function standardReplicas(
-  node: VersionedTopology,
+  node: Topology,
   client: ClientSocket,
   master: number,
   isUp?: (replica: Endpoint) => boolean,
@@ -142,12 +138,12 @@ export function standardReplicas(
   const others = [...endpoints(node, client, 'redis').values()].filter(
     (it) => it.node !== master && voters.has(it.node),
   );
-  return limitLive(others, reachableFollowers(node, master), isUp);
+  return limitLive(others, reachableFollowers(node), isUp);
 }
 
 /** The replicas that ROLE and INFO list. On the cluster port, they are those of CLUSTER NODES. */
 export function connectedReplicas(
-  node: VersionedTopology,
+  node: Topology,
   client: ClientSocket & { readonly mode: string },
 ): Endpoint[] {
   if (client.mode !== 'cluster')

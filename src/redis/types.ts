@@ -96,7 +96,6 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
 /** This node's identity and its view of the cluster, for INFO, CLUSTER and SENTINEL. */
 export interface RespNodeView extends Topology {
   readonly release: string;
-  clusterVersion(): number;
   readonly settings: Pick<ClusterSettings, 'liveOptions' | 'ensure'>;
   readonly sentinel: Pick<Sentinel, 'discover' | 'failover' | 'onChange'>;
   readonly options: Pick<Options, 'sentinelMasterName' | 'electionMs'>;

@@ -8,16 +8,9 @@ import * as list from '../../src/api/cluster-versions.js';
 const GATE = /_CLUSTER_VERSION = |(clusterVersion(\(\))?|cluster\.version) ([<>]=?|[=!]==) \d/;
 
 it('has only gates that are closed at the lowest version and open at the highest', () => {
-  const {
-    MIN_CLUSTER_VERSION,
-    SUPPORTED_VERSIONS,
-    STORED_VERSIONS,
-    FINISH_UPGRADE_HINT,
-    ...gates
-  } = list;
-  for (const [name, gate] of Object.entries(gates)) {
-    const version = typeof gate === 'number' ? gate : gate.clusterVersion;
-    expect(version, name).toBeGreaterThan(MIN_CLUSTER_VERSION);
+  const { INITIAL_CLUSTER_VERSION, SUPPORTED_VERSIONS, ...gates } = list;
+  for (const [name, version] of Object.entries<number>(gates)) {
+    expect(version, name).toBeGreaterThan(SUPPORTED_VERSIONS.min);
     expect(version, name).toBeLessThanOrEqual(SUPPORTED_VERSIONS.max);
   }
 });

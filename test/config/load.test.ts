@@ -81,7 +81,10 @@ describe('validation', () => {
     ['\nshards: 257\n', ":2: shards must be an integer from 1 to 256, or auto, not '257'"],
     ['shards: 4.5\n', ":1: shards must be an integer from 1 to 256, or auto, not '4.5'"],
     ['engine: rocks\n', ":1: engine must be one of level, memory, not 'rocks'"],
-    ['leaseReads: yes please\n', ":1: leaseReads must be true or false, not 'yes please'"],
+    [
+      'holdClusterVersion: yes please\n',
+      ":1: holdClusterVersion must be true or false, not 'yes please'",
+    ],
     ['listenGrpc: "7410"\n', ":1: listenGrpc must be an address like 127.0.0.1:7410, not '7410'"],
     ['flushBytes: much\n', ":1: flushBytes must be a size from 64 KiB to 16 MiB, not 'much'"],
   ])('file %j', async (text, message) => {
@@ -183,28 +186,24 @@ describe('options of an embedded node', () => {
 });
 
 it.each([
-  ['leaseReads', true],
   ['scrubBytesPerSecond', 100_000],
   ['slowlogMaxLength', 7],
   ['latencyThresholdMs', 7],
   ['aclLogMaxLength', 7],
   ['trackingMaxKeys', 7],
-] as const)(
-  'hides %s, which 1.0.0-rc.4 listed, but accepts it from every source',
-  async (name, value) => {
-    const expected = defaultOptions({ [name]: value });
-    const flags: Interfaces.FlagInput = optionFlags(OPTION_NAMES);
-    expect(flags[flagName(name)]?.hidden).toBe(true);
-    const parsed = await Parser.parse(toFlags(expected), { flags });
-    for (const source of [
-      { flags: optionsFromFlags(parsed.flags) },
-      { env: { [envVarName(name)]: `${value}` } },
-      { file: await writeConfig(`${name}: ${value}\n`) },
-    ])
-      expect((await loadOptions(source)).options).toEqual(expected);
-    expect(resolveEmbeddedOptions({ [name]: value })[name]).toBe(value);
-  },
-);
+] as const)('hides %s, but accepts it from every source', async (name, value) => {
+  const expected = defaultOptions({ [name]: value });
+  const flags: Interfaces.FlagInput = optionFlags(OPTION_NAMES);
+  expect(flags[flagName(name)]?.hidden).toBe(true);
+  const parsed = await Parser.parse(toFlags(expected), { flags });
+  for (const source of [
+    { flags: optionsFromFlags(parsed.flags) },
+    { env: { [envVarName(name)]: `${value}` } },
+    { file: await writeConfig(`${name}: ${value}\n`) },
+  ])
+    expect((await loadOptions(source)).options).toEqual(expected);
+  expect(resolveEmbeddedOptions({ [name]: value })[name]).toBe(value);
+});
 
 describe('option specs', () => {
   it('derive unique flag and environment variable names', () => {
@@ -226,7 +225,12 @@ describe('option specs', () => {
   });
 
   it('round-trip through command-line flags', async () => {
-    const options = defaultOptions({ shards: 7, leaseReads: true, clusterId: 'abc', balanceMs: 0 });
+    const options = defaultOptions({
+      shards: 7,
+      holdClusterVersion: true,
+      clusterId: 'abc',
+      balanceMs: 0,
+    });
     const flags: Record<string, string | boolean> = {};
     for (const text of toFlags(options)) {
       const [name, value] = text.split('=');
@@ -235,20 +239,10 @@ describe('option specs', () => {
     expect((await loadOptions({ flags })).options).toEqual(options);
   });
 
-  // node.json stores these, and 1.0.0-rc.4 compares them with its own after a rollback.
-  it('make the election timeout immutable only with lease reads', () => {
-    const fixed = { slots: 16_384, buckets: 256, keyFormat: 1 };
-    expect(immutableOptions(defaultOptions())).toEqual({
-      ...fixed,
-      shards: 'auto',
-      leaseReads: false,
-    });
-    expect(immutableOptions(defaultOptions({ leaseReads: true }))).toEqual({
-      ...fixed,
-      shards: 'auto',
-      leaseReads: true,
-      electionMs: 1000,
-    });
+  // node.json stores these, and an older release compares them with its own after a rollback.
+  it('fix only the formats and the initial shard count', () => {
+    const formats = { slots: 16_384, buckets: 256, keyFormat: 1 };
+    expect(immutableOptions(defaultOptions())).toEqual({ ...formats, shards: 'auto' });
   });
 });
 

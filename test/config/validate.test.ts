@@ -10,12 +10,7 @@ import {
   MAX_VALUE_BYTES,
 } from '../../src/api/limits.js';
 import type { IntRange } from '../../src/config/option-spec.js';
-import {
-  defaultOptions,
-  deriveLimits,
-  inheritStoredOptions,
-  type Options,
-} from '../../src/config/options.js';
+import { defaultOptions, deriveLimits, type Options } from '../../src/config/options.js';
 import { OPTION_SPECS } from '../../src/config/specs.js';
 import { evaluateConstraints } from '../../src/config/validate.js';
 import { LOSS_DETECTION_WINDOW_BYTES } from '../../src/storage/store/batch-writer.js';
@@ -79,11 +74,6 @@ it('derives consistent limits from any valid options', () => {
       );
     }),
   );
-});
-
-it('derives the heartbeat interval from a stored election timeout', () => {
-  const stored = { nodeId: 1, immutableOptions: { electionMs: 300 } };
-  expect(inheritStoredOptions(defaultOptions(), () => false, stored).heartbeatMs).toBe(50);
 });
 
 describe('fixed limits', () => {

@@ -7,9 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { decodeWithCrc, encodeWithCrc } from '../../src/cluster/membership/identity-file.js';
 import { crc32 } from '../../src/common/checksum.js';
 import { RELEASE } from '../../src/config/release.js';
 import {
@@ -27,10 +25,15 @@ import { useSandbox } from './support.js';
 
 const PHASES = ['stored', 'logged'];
 
-/** Only its backups are still read. */
+/** Its data directory and its backup have older formats. */
 const FIRST_CANDIDATE = '1.0.0-rc.1';
-/** The cluster versions of the candidates whose directories must go through 1.0.0-rc.4. */
-const RETIRED: Record<string, number> = { '1.0.0-rc.2': 9, '1.0.0-rc.3': 10 };
+/** The cluster versions of the other release candidates. Only the backups of a candidate are still read. */
+const CANDIDATE_VERSIONS: Record<string, number> = {
+  '1.0.0-rc.2': 9,
+  '1.0.0-rc.3': 10,
+  '1.0.0-rc.4': 11,
+  '1.0.0-rc.5': 12,
+};
 const DATA_FORMAT = 10;
 
 const sandbox = useSandbox('each');
@@ -38,23 +41,9 @@ const sandbox = useSandbox('each');
 const expectedOf = (release: string): Expected =>
   JSON.parse(readFileSync(join(FIXTURES, release, 'expected.json'), 'utf8'));
 
-function unpack(release: string, file = 'data.tar.gz'): string {
-  execFileSync('tar', ['-xzf', join(FIXTURES, release, file), '-C', sandbox.path()]);
+function unpack(release: string): string {
+  execFileSync('tar', ['-xzf', join(FIXTURES, release, 'data.tar.gz'), '-C', sandbox.path()]);
   return sandbox.path('data');
-}
-
-/**
- * Returns a directory of a release at a supported version. That of a retired candidate is as if rc.4 had
- * been killed right after recording the version, so the old metadata and log have yet to be replayed.
- */
-function unpackSupported(release: string): string {
-  const dir = unpack(release);
-  if (release in RETIRED) {
-    const path = join(dir, 'node.json');
-    const identity = decodeWithCrc(readFileSync(path), path);
-    writeFileSync(path, encodeWithCrc({ ...identity, clusterVersion: 11 }));
-  }
-  return dir;
 }
 
 function serve(dataDir: string, now = Date.now()): Promise<Running> {
@@ -96,9 +85,6 @@ async function expectContents(node: Running, { replies }: Expected): Promise<voi
   }
 }
 
-const hasLeasesOff = async ({ admin }: Client): Promise<boolean> =>
-  (await admin.status()).findings?.some(({ kind }) => kind === 'leases-off') ?? false;
-
 /** Groups `TYPE KEY VALUE` lines by key, because a watch orders events only within a key. */
 const byKey = (events: readonly string[]): string[] =>
   events.toSorted((a, b) => a.split(' ')[1]!.localeCompare(b.split(' ')[1]!));
@@ -109,34 +95,29 @@ const nightlyUnless = (runsBeforeMerge: boolean) => ({ tags: runsBeforeMerge ? [
 
 describe.each(RELEASES)('written by %s', (release) => {
   const expected = expectedOf(release);
-  // Before a merge, every test runs for the earlier releases that can be upgraded directly.
-  const isUpgradable = release !== FIRST_CANDIDATE && !(release in RETIRED);
-  const variant = nightlyUnless(isUpgradable && release !== RELEASE);
+  const isCandidate = release === FIRST_CANDIDATE || release in CANDIDATE_VERSIONS;
+  // Before a merge, the other ways to restore are tested with only one of the backups.
+  const variant = nightlyUnless(release === '1.0.0-rc.4');
 
-  if (release !== FIRST_CANDIDATE)
-    it(
-      'a data directory starts, and a watch token resumes',
-      nightlyUnless(isUpgradable),
-      async () => {
-        const node = await serve(unpackSupported(release), expected.stoppedAt + 10_000);
-        await expectContents(node, expected);
-        const client = await adminClient(node);
-        expect((await client.admin.status()).shards).toHaveLength(3);
-        expect(await hasLeasesOff(client)).toBe(release === '1.0.0-rc.2');
-        for (const p of PHASES)
-          expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
+  if (!isCandidate)
+    it('a data directory starts, and a watch token resumes', async () => {
+      const node = await serve(unpack(release), expected.stoppedAt + 10_000);
+      await expectContents(node, expected);
+      const client = await adminClient(node);
+      expect((await client.admin.status()).shards).toHaveLength(3);
+      for (const p of PHASES)
+        expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
 
-        await client.set(`${WATCHED_PREFIX}a`, 'new');
-        const wanted = [...expected.events, `put ${WATCHED_PREFIX}a new`];
-        const events: string[] = [];
-        const resumeToken = expected.watchToken;
-        for await (const event of client.watch({ prefix: WATCHED_PREFIX, resumeToken })) {
-          if (event.type !== 'flush') events.push(`${event.type} ${event.key} ${event.value}`);
-          if (events.length === wanted.length) break;
-        }
-        expect(byKey(events)).toEqual(byKey(wanted));
-      },
-    );
+      await client.set(`${WATCHED_PREFIX}a`, 'new');
+      const wanted = [...expected.events, `put ${WATCHED_PREFIX}a new`];
+      const events: string[] = [];
+      const resumeToken = expected.watchToken;
+      for await (const event of client.watch({ prefix: WATCHED_PREFIX, resumeToken })) {
+        if (event.type !== 'flush') events.push(`${event.type} ${event.key} ${event.value}`);
+        if (events.length === wanted.length) break;
+      }
+      expect(byKey(events)).toEqual(byKey(wanted));
+    });
 
   async function expectRestoredFrom(from: 'a file' | 'stdin'): Promise<void> {
     const node = await serve(sandbox.path('empty'));
@@ -146,12 +127,7 @@ describe.each(RELEASES)('written by %s', (release) => {
     await expectContents(node, expected);
   }
 
-  // The first candidate's backup has the oldest format.
-  it(
-    'a backup is restored from a file',
-    nightlyUnless(isUpgradable || release === FIRST_CANDIDATE),
-    () => expectRestoredFrom('a file'),
-  );
+  it('a backup is restored from a file', () => expectRestoredFrom('a file'));
 
   it('a backup is restored from stdin', variant, () => expectRestoredFrom('stdin'));
 
@@ -164,14 +140,6 @@ describe.each(RELEASES)('written by %s', (release) => {
     await sandbox.json(['backup', 'restore-keys', ...args, '--existing', 'keep'], { env });
     await expectContents(node, expected);
   });
-});
-
-// 1.0.0-rc.4 ran on data.tar.gz until it reported version 11, and was then killed.
-it('opens a directory of 1.0.0-rc.2 that rc.4 has upgraded, and leaves its leases off', async () => {
-  const expected = expectedOf('1.0.0-rc.2');
-  const node = await serve(unpack('1.0.0-rc.2', 'upgraded.tar.gz'), expected.stoppedAt + 60_000);
-  await expectContents(node, expected);
-  expect(await hasLeasesOff(await adminClient(node))).toBe(true);
 });
 
 describe('an unknown format is refused, naming both versions', () => {
@@ -197,15 +165,15 @@ describe('an unknown format is refused, naming both versions', () => {
     expect(fingerprint(dir)).toEqual(before);
   });
 
-  it.each(Object.entries(RETIRED))(
-    'in a data directory of %s, with the way to upgrade it',
+  it.each(Object.entries(CANDIDATE_VERSIONS))(
+    'in a data directory of %s, with the way to migrate it',
     async (release, version) => {
       const dir = unpack(release);
       const before = fingerprint(dir);
       const { code, stderr } = await sandbox.rkv(serveAt(dir, 0).args);
       expect(code).toBe(7);
-      expect(stderr).toContain(`at version ${version}, but this rkv supports versions from 11`);
-      expect(stderr).toContain('finish an upgrade to 1.0.0-rc.4 first');
+      expect(stderr).toContain(`at version ${version}, but this rkv supports versions from 13`);
+      expect(stderr).toMatch(/rkv backup create.*rkv backup restore/s);
       expect(fingerprint(dir)).toEqual(before);
     },
   );

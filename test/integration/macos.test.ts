@@ -80,7 +80,7 @@ it('starts although another program has the recorded PIDs', async () => {
   expect(bystander.signalCode).toBeNull();
 });
 
-it('never signals a PID that 1.0.0-rc.4 recorded, and starts if it was reused', async () => {
+it('never signals a PID that was recorded without a start time, and starts if it was reused', async () => {
   const bystander = await reboot();
   editIdentities({ pid: bystander.pid, startedAt: undefined });
   expect((await down()).stderr).toContain(`cannot tell whether process ${bystander.pid}`);
@@ -89,7 +89,7 @@ it('never signals a PID that 1.0.0-rc.4 recorded, and starts if it was reused', 
   expect(bystander.signalCode).toBeNull();
 });
 
-it('uses and stops a running cluster that 1.0.0-rc.4 recorded', async () => {
+it('uses and stops a running cluster that was recorded without start times', async () => {
   editIdentities({ startedAt: undefined });
   expect((await sandbox.rkv(['get', 'k'])).stdout.trim()).toBe('v');
   expect(await down()).toMatchObject({ code: 0 });

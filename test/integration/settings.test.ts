@@ -66,7 +66,7 @@ it('lists a hidden option only if it is set or named', async () => {
     return (JSON.parse(stdout) as SettingList).settings.map(({ name }) => name);
   };
   await redisOf(1).config('SET', 'acllog-max-len', 5);
-  const hidden = ['aclLogMaxLength', 'leaseReads', 'slowlogMaxLength', 'trackingMaxKeys'];
+  const hidden = ['aclLogMaxLength', 'slowlogMaxLength', 'trackingMaxKeys'];
   const listed = (await names('--all')).filter((name) => hidden.includes(name));
   expect(listed).toEqual(['aclLogMaxLength', 'slowlogMaxLength']);
   expect(await names(...hidden)).toEqual(hidden);

@@ -162,31 +162,33 @@ it('rolls back a held upgrade under writes, but not a finished one', {
   }
 });
 
-it('has the latest features at once in a new cluster, and in a held one only after the hold', async () => {
-  const refusal = `needs cluster version ${CURRENT}, but the cluster is at ${SUPPORTED_VERSIONS.min}`;
+it('starts a new cluster at the latest version, whose backup a held cluster refuses', async () => {
+  const refusal = `needs cluster version ${CURRENT + 1}, but the cluster is at ${CURRENT}`;
   const backup = (node: Running, ...args: string[]) =>
     sandbox.rkv(['backup', ...args, '--endpoints', node.grpc]);
 
   const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
   const fresh = await waitUntilReady(
-    sandbox.start(['serve', '--data-dir', sandbox.path('new'), ...listen]),
+    sandbox.start(['serve', '--data-dir', sandbox.path('new'), ...listen], {
+      program: raisedProgram,
+    }),
   );
   let client = await open([fresh]);
   onTestFinished(() => client.close());
-  const useAlias = () => client.call('EVAL', ["server.call('ping') return 1", 0]);
-  expect(await useAlias()).toBe(1);
+  const version = async () => (await client.admin.status()).cluster.version;
+  expect(await version()).toBe(CURRENT + 1);
   await backup(fresh, 'create', 'new.rkvb');
   await client.close();
 
   const serve = await threeNodes();
   const nodes = await Promise.all([
-    serve(1, 'this'),
-    serve(2, 'this'),
-    serve(3, 'this', { RKV_HOLD_CLUSTER_VERSION: 'true' }),
+    serve(1, 'raised'),
+    serve(2, 'raised'),
+    serve(3, 'raised', { RKV_HOLD_CLUSTER_VERSION: 'true' }),
   ]);
   const [first, , held] = nodes;
   client = await open(nodes);
-  await expect(useAlias()).rejects.toThrow(refusal);
+  expect(await version()).toBe(CURRENT);
   for (const command of [['restore'], ['restore-keys', '--existing', 'keep']])
     expect(await backup(first, ...command, 'new.rkvb')).toMatchObject({
       code: 7,
@@ -195,6 +197,6 @@ it('has the latest features at once in a new cluster, and in a held one only aft
 
   held.child.kill('SIGTERM');
   await held.ended;
-  await serve(3, 'this');
-  await waitFor('the cluster version to rise', async () => (await useAlias()) === 1);
+  await serve(3, 'raised');
+  await waitFor('the cluster version to rise', async () => (await version()) === CURRENT + 1);
 });

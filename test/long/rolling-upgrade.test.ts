@@ -1,10 +1,13 @@
-/** Upgrades from the real previous release, which is built from git history. See docs/compatibility.md. */
+/**
+ * A rolling upgrade, from this build to a copy with higher version numbers. Once 1.0.0 is released,
+ * upgrade from that release instead: `buildCommit` builds it from git history. See docs/compatibility.md.
+ */
 import { expect, it } from 'vitest';
-import { buildCommit } from '../../scripts/lib/build-commit.js';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
-import { useSandbox, waitFor } from '../integration/support.js';
+import { raisedBuild } from '../integration/raised-build.js';
+import { PROJECT, useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
-import { type Build, MixedCluster, PREVIOUS_RELEASE } from './release-upgrade/cluster.js';
+import { type Build, MixedCluster } from './release-upgrade/cluster.js';
 import { underLoad } from './release-upgrade/load.js';
 
 const sandbox = useSandbox('each');
@@ -20,8 +23,10 @@ async function expectDeliveryFromAllNodes(cluster: MixedCluster, id: number): Pr
 }
 
 it('upgrades, rolls back and upgrades again under load', async () => {
-  const { commit, clusterVersion: oldVersion } = PREVIOUS_RELEASE;
-  const setup = { sandbox, certificates, oldRoot: await buildCommit(commit) };
+  const oldVersion = SUPPORTED_VERSIONS.max;
+  const newRoot = sandbox.path('raised');
+  await raisedBuild(newRoot);
+  const setup = { sandbox, certificates, oldRoot: PROJECT, newRoot };
   await MixedCluster.run(setup, ['old', 'old', 'old'], (cluster) =>
     underLoad(cluster, async (progress) => {
       const { admin } = cluster.client;
@@ -68,12 +73,12 @@ it('upgrades, rolls back and upgrades again under load', async () => {
       // Upgrade for good.
       await restart(2, 'new');
       await restart(3, 'new');
-      await restart(1, 'new', SUPPORTED_VERSIONS.max);
+      await restart(1, 'new', oldVersion + 1);
       await cluster.kill(1);
       await expect(cluster.start(1, 'old')).rejects.toThrow(
         `supports versions up to ${oldVersion}`,
       );
-      await crash(1, 'new', SUPPORTED_VERSIONS.max);
+      await crash(1, 'new', oldVersion + 1);
     }),
   );
 });

@@ -1,6 +1,6 @@
 /** Which seeds a joining node calls, how it retries, and how it handles the responses. */
 import { describe, expect, it, vi } from 'vitest';
-import { MIN_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
+import { INITIAL_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
 import { RkvError } from '../../src/api/errors.js';
 import type { Identity } from '../../src/cluster/membership/identity-file.js';
 import type { JoinResponse } from '../../src/cluster/membership/join-protocol.js';
@@ -13,7 +13,7 @@ import { Joiner } from '../../src/node/joiner.js';
 
 const IDENTITY = { clusterId: 'mine', nodeId: 4, diskId: 'd' } as Identity;
 
-const member = (clusterId: string, clusterVersion = MIN_CLUSTER_VERSION): JoinResponse => ({
+const member = (clusterId: string, clusterVersion = INITIAL_CLUSTER_VERSION): JoinResponse => ({
   kind: 'member',
   member: {
     clusterId,
@@ -87,8 +87,8 @@ describe('a node that joins', () => {
   });
 
   it('fails if the cluster is older than it supports', async () => {
-    const { joiner } = setup({ 'a:1': ['a:1'] }, () => member('m', 10));
-    await expect(joiner.joinAsNewNode('d')).rejects.toThrow('is at version 10');
+    const { joiner } = setup({ 'a:1': ['a:1'] }, () => member('m', 12));
+    await expect(joiner.joinAsNewNode('d')).rejects.toThrow('is at version 12');
   });
 
   it('accepts metadata from before the upgrade if it is already a member', async () => {

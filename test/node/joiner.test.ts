@@ -108,8 +108,8 @@ describe('joining a running cluster', () => {
     await expect(taken).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
     const elsewhere = start('two', { addresses }, { clusterId: 'another' });
     await expect(elsewhere).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
-    const options = start('two', { addresses, immutableOptions: { leaseReads: true } });
-    await expect(options).rejects.toThrow('was created with leaseReads false, not true');
+    const options = start('two', { addresses, immutableOptions: { shards: 77 } });
+    await expect(options).rejects.toThrow(/was created with shards \w+, not 77/);
     expect(await readIdentity(join(root, 'two'))).toBeNull();
     expect((await start('two', { addresses })).nodeId).toBe(2);
   });

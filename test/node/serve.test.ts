@@ -80,11 +80,11 @@ describe('serve', () => {
     });
     const env = { RKV_DATA_DIR: join(dir, 'data'), RKV_JOIN: 'c:1, d:1' };
     expect(await joined({ file, env })).toMatchObject({ addresses: ['c:1', 'd:1'] });
-    const flags = { nodeId: '4', leaseReads: 'true' };
+    const flags = { nodeId: '4', shards: '16' };
     expect(await joined({ env, join: 'e:1', flags })).toMatchObject({
       addresses: ['e:1'],
       nodeId: 4,
-      immutableOptions: { leaseReads: true },
+      immutableOptions: { shards: 16 },
     });
     await initializeDataDir(3, 16);
     expect(await joined({ join: 'e:1' })).toMatchObject({ nodeId: 3 });

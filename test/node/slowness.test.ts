@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Delays, SlownessDetector, type Usage } from '../../src/node/slowness.js';
 
-const HEALTHY: Delays = { disk: 1, link: 0, cpu: 10, cores: 4 };
+const HEALTHY: Delays = { disk: 1, reads: 0, link: 0, cpu: 10, cores: 4 };
 const LIGHT_LOAD: Usage = {
   idleShare: 0.9,
   usedCores: 0.1,

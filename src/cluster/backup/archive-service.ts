@@ -12,8 +12,7 @@ import {
   type RenewArchiveRequest,
 } from '../../api/archive.js';
 import type { RangeRevision } from '../../api/backup.js';
-import { ARCHIVE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
-import { needsClusterVersion, RkvError } from '../../api/errors.js';
+import { RkvError } from '../../api/errors.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
@@ -83,13 +82,6 @@ function areSufficient(after: Position, offers: readonly Offer[]): boolean {
   return hasRecords && !hasReplica.includes(0) && findGap(after, offers, false) === 'none';
 }
 
-/** @throws {RkvError} `CONFLICT` while some node may not support continuous backup. */
-export function checkArchiveVersion(clusterVersion: number): void {
-  if (clusterVersion >= ARCHIVE_CLUSTER_VERSION) return;
-  const message = needsClusterVersion('continuous backup', ARCHIVE_CLUSTER_VERSION, clusterVersion);
-  throw new RkvError('CONFLICT', message);
-}
-
 export class ArchiveService {
   readonly #deps: Deps;
   readonly #buffer: ChangeBuffer;
@@ -136,7 +128,6 @@ export class ArchiveService {
     if ((request.damage ?? '').length > MAX_DAMAGE_LENGTH)
       throw new RkvError('USAGE', `damage must have at most ${MAX_DAMAGE_LENGTH} characters`);
     const before = await readLatestMetadata(this.#deps, timeoutMs);
-    checkArchiveVersion(before.clusterVersion);
     const newFeed = asBuffer(randomBytes(8)).toString('hex');
     const command = { op: 'renew-archive', ...request, at: this.#now(), newFeed } as const;
     accepted(await metaClient.propose(command, timeoutMs));
@@ -161,11 +152,10 @@ export class ArchiveService {
   /**
    * Returns records that follow a position, from any nodes that have them. Does not wait for new ones.
    *
-   * @throws {RkvError} `USAGE` for a malformed position; `CONFLICT` if the cluster version is too low.
+   * @throws {RkvError} `USAGE` for a malformed position.
    */
   async read(request: ReadChangesRequest, timeoutMs: number): Promise<ReadChangesReply> {
     const { meta, flushMarks } = this.#deps;
-    checkArchiveVersion(meta.clusterVersion);
     const position = new Position(request.after);
     const offers = await this.#collectOffers(request);
     const usersVersion = meta.metadata.users?.version ?? 0;

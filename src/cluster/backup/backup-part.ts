@@ -39,8 +39,8 @@ export interface CapturedShard {
   readonly rangeEpoch: number;
   readonly revision: number;
   readonly keys: number;
-  /** Of its last entry. Absent if the node runs 1.0.0-rc.4 or earlier. */
-  readonly clusterTime?: number;
+  /** Of its last entry. */
+  readonly clusterTime: number;
 }
 
 const POLL_MS = 2;

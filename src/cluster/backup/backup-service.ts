@@ -15,7 +15,6 @@ import { type NodeId, shardId } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import { accepted } from '../metadata/meta-client.js';
 import type { RemoteCall } from '../peers/messenger.js';
-import { checkArchiveVersion } from './archive-service.js';
 import { BackupPart, type BackupServiceDeps, type CapturedShard, notReady } from './backup-part.js';
 import { coversEveryBucketOnce } from './position.js';
 
@@ -87,7 +86,6 @@ export class BackupService {
    * @throws {RkvError} `NOT_READY` or `NO_LEADER` if it fails; `CONFLICT` during a restore.
    */
   async mark(pauseMs: number): Promise<Mark> {
-    checkArchiveVersion(this.#deps.meta.clusterVersion);
     const { manifest, position } = await this.#deps.flushMarks.releaseAfter(() =>
       this.#attempt(Math.min(pauseMs, MAX_MARK_PAUSE_MS), true),
     );
@@ -144,7 +142,7 @@ export class BackupService {
       if (!coversEveryBucketOnce(position)) throw notReady('shards or their leaders are changing');
       const { wallOffsetMs } = raftStore.clusterClock;
       // A leader's clock may be ahead, and a backup must not predate its writes.
-      const writeTimes = shards.map(({ clusterTime = 0 }) => clusterTime);
+      const writeTimes = shards.map(({ clusterTime }) => clusterTime);
       const manifest = {
         id,
         clusterName: meta.metadata.clusterName,

@@ -3,7 +3,6 @@
  * which reflects completed steps, so no step is repeated and every replica computes the same one.
  */
 
-import { STORED_VERSIONS } from '../../api/cluster-versions.js';
 import { must } from '../../common/assert.js';
 import { effectiveReplicationFactor } from '../../shard/bootstrap.js';
 import { type BucketRange, slotRange } from '../../shard/descriptor.js';
@@ -370,7 +369,6 @@ function survivingPlacement(
   lostNode: number,
 ): readonly Placement[] {
   const others = placementWithout(shard, lostNode);
-  if (metadata.clusterVersion < STORED_VERSIONS.severalLostDisks) return others;
   const surviving = others.filter(({ node }) => findNode(metadata, node)?.lifecycle !== 'lost');
   return surviving.some(({ role }) => role === 'voter') ? surviving : others;
 }

@@ -390,11 +390,7 @@ function advanceJob(metadata: ClusterMetadata, record: JobRecord): ClusterMetada
     : record;
   if (findBusyShard(metadata, job.shards) !== undefined) return metadata;
   const step = nextStep(metadata, job);
-  if (step.do === 'finish') {
-    const done = withJob(metadata, { ...job, state: 'done', step: 'done' });
-    const isManualMerge = job.kind === 'merge' && !isAutomaticJob(job);
-    return isManualMerge ? { ...done, manuallyShardedNodes: done.nodes.length } : done;
-  }
+  if (step.do === 'finish') return withJob(metadata, { ...job, state: 'done', step: 'done' });
   if (step.do === 'fail') return markFailed(metadata, job, step.reason);
   if (step.do === 'wait')
     return job.step === step.reason ? metadata : withJob(metadata, { ...job, step: step.reason });

@@ -20,7 +20,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { STORED_VERSIONS } from '../../api/cluster-versions.js';
+import { INITIAL_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
 import { replaceFile, syncDirectory } from '../../common/atomic-file.js';
@@ -311,7 +311,7 @@ async function newIdentity(request: DataDirOptions, diskId: string): Promise<Ide
   }
   return {
     ...common,
-    clusterVersion: STORED_VERSIONS.initial,
+    clusterVersion: INITIAL_CLUSTER_VERSION,
     clusterId: request.clusterId ?? request.freshClusterId ?? randomUUID(),
     nodeId: request.nodeId,
     bootstrapped: false,

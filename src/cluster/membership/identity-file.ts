@@ -1,6 +1,6 @@
 /** A node's identity, and the checksummed JSON format of the files that store it. */
 
-import { FINISH_UPGRADE_HINT, SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
+import { SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { crc32 } from '../../common/checksum.js';
 import type { ImmutableOptions } from '../../config/options.js';
@@ -23,8 +23,7 @@ export interface Identity {
   readonly bootstrapped: boolean;
   /**
    * The highest version that all bootstrap nodes offered in their handshakes. The node uses it without
-   * waiting for the metadata, and refuses peers that do not support it. It also decides whether leases
-   * are on by default, so it stays as it is when it falls below the supported versions.
+   * waiting for the metadata, and refuses peers that do not support it.
    */
   readonly bootstrapVersion?: number;
   /** The options that were fixed when the cluster was created. */
@@ -112,29 +111,17 @@ function unsupported(message: string, isNewer: boolean): RkvError {
 const describeFormat = (format: unknown): string =>
   `has data format ${String(format)}, but this rkv only reads format ${FORMAT}`;
 
-/** @param path - The data directory, or its identity file. */
-export const olderDirectoryError = (path: string, version: unknown): RkvError =>
-  new RkvError(
-    'WRONG_IDENTITY',
-    `${path} belongs to a cluster at version ${version}, but this rkv supports versions from ${SUPPORTED_VERSIONS.min}`,
-    { hint: FINISH_UPGRADE_HINT },
-  );
-
 function checkClusterVersion(fields: Fields, path: string): void {
   const { min, max } = SUPPORTED_VERSIONS;
-  const { clusterVersion: version, bootstrapped, bootstrapVersion } = fields;
-  // A node that stopped during its bootstrap has yet to agree on a version. It must be able to
-  // continue, because the nodes that have finished accept no other disk.
-  const isUndecided = bootstrapped === false && bootstrapVersion === undefined;
-  // `rkv/runtime` has no cluster versions, so its directories keep the initial one. Only it stores `members`.
+  const { clusterVersion: version } = fields;
+  const found = `${path} belongs to a cluster at version ${version}`;
+  // `rkv/runtime` has no cluster versions, so the number in its directories means nothing. Only it stores `members`.
   const isRuntime = (fields.immutableOptions as Fields | undefined)?.members !== undefined;
-  if (typeof version !== 'number' || (version < min && !isUndecided && !isRuntime))
-    throw olderDirectoryError(path, version);
-  if (version <= max) return;
-  throw unsupported(
-    `${path} belongs to a cluster at version ${version}, but this rkv supports versions up to ${max}`,
-    true,
-  );
+  // The release candidates of 1.0.0 wrote the versions below the minimum.
+  if (typeof version !== 'number' || (version < min && !isRuntime))
+    throw unsupported(`${found}, but this rkv supports versions from ${min}`, false);
+  if (version > max)
+    throw unsupported(`${found}, but this rkv supports versions up to ${max}`, true);
 }
 
 export const encodeIdentity = (identity: Identity): string => encodeWithCrc(identity);

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { STORED_VERSIONS } from '../../api/cluster-versions.js';
+import { INITIAL_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { NO_ADDRESSES } from '../../api/status.js';
 import { must } from '../../common/assert.js';
 import {
@@ -49,14 +49,14 @@ export function initialMetadata(
   return {
     formatVersion: METADATA_VERSION,
     clusterName,
-    clusterVersion: STORED_VERSIONS.initial,
+    clusterVersion: INITIAL_CLUSTER_VERSION,
     nodes: nodes.map((id) => ({
       id,
       diskId: null,
       addresses: { ...NO_ADDRESSES, peer: peers.get(id) ?? null },
       labels: {},
       release: null,
-      versions: { min: STORED_VERSIONS.initial, max: STORED_VERSIONS.initial },
+      versions: { min: INITIAL_CLUSTER_VERSION, max: INITIAL_CLUSTER_VERSION },
       lifecycle: 'serving',
     })),
     shards: shards.map((plan) => ({
@@ -84,7 +84,6 @@ export function initialMetadata(
     nextJob: 1,
     balancing: true,
     autoSplitBoundaries: isAutoSharded ? shards.slice(1).map(({ range }) => range.first) : [],
-    manuallyShardedNodes: isAutoSharded ? 0 : nodes.length,
     merges: [],
     nextAttempt: 1,
     merged: [],

@@ -18,7 +18,7 @@ import {
 } from '../metadata/cluster-metadata.js';
 import { findUpToDateNode, readLatestMetadata } from '../metadata/linearizable-read.js';
 import { checkVersion, findByDisk, findByOrdinal } from '../metadata/nodes.js';
-import { hasEpochsAtLeast, includesNode } from '../metadata/shards.js';
+import { hasEpochsAtLeast } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
 import type { DataDir } from './data-dir.js';
 import {
@@ -73,6 +73,8 @@ async function answer(cluster: MemberContext, body: unknown): Promise<JoinRespon
     return refuse('WRONG_IDENTITY', message);
   }
   if (request.rebuild === undefined) return propose(cluster, request);
+  if (request.hardStates?.length !== request.rebuild.length)
+    return refuse('CONFLICT', 'a request to rebuild must include the state of each log');
   return approveRebuild(cluster, request.node.diskId, request.rebuild, request.hardStates);
 }
 
@@ -172,14 +174,13 @@ async function propose(
 /**
  * Tells a member whether it may set its store aside. The member is offline while it asks.
  *
- * @param hardStates - Absent if the member runs 1.0.0-rc.4. All its groups must then serve a
- *   linearizable read, which proves that each has a complete copy elsewhere.
+ * @param hardStates - The term and commit index of each of `logs`, in the same order.
  */
 async function approveRebuild(
   cluster: MemberContext,
   diskId: string,
   logs: readonly LogEnd[],
-  hardStates: MemberRequest['hardStates'],
+  hardStates: NonNullable<MemberRequest['hardStates']>,
 ): Promise<JoinResponse> {
   const corrupt = (message: string): JoinResponse => refuse('CORRUPT', message);
   const findMember = ({ nodes }: ClusterMetadata) =>
@@ -189,20 +190,11 @@ async function approveRebuild(
         node.lifecycle !== 'lost',
     );
   // The metadata group may have no quorum until the member is back.
-  const metadata =
-    hardStates && findMember(cluster.meta.metadata)
-      ? cluster.meta.metadata
-      : await readLatestMetadata(cluster, PROPOSE_TIMEOUT_MS);
+  const metadata = findMember(cluster.meta.metadata)
+    ? cluster.meta.metadata
+    : await readLatestMetadata(cluster, PROPOSE_TIMEOUT_MS);
   const member = findMember(metadata);
   if (member === undefined) return corrupt('this data directory is not a member of the cluster');
-  if (hardStates === undefined) {
-    const shards = metadata.shards.filter(
-      ({ id, members }) => includesNode(members, member.id) || logs.some(([group]) => group === id),
-    );
-    const blocking = await findUnconfirmedShard(cluster, shards);
-    if (blocking !== null)
-      return notReady(`shard ${blocking} is not available without node ${member.id}`);
-  }
   // A truncated WAL is normally detected against the store. Here only the leaders' match indexes can
   // show it.
   const reports = await collectReports(cluster, PROPOSE_TIMEOUT_MS);
@@ -214,12 +206,12 @@ async function approveRebuild(
     const at = logs.findIndex(([id, replica]) => id === group && replica === self);
     const [, , lastIndex = 0] = logs[at] ?? [];
     // A later leader may have truncated what a deposed one matched.
-    if (term < (hardStates?.[at]?.term ?? 0)) continue;
+    if (term < (hardStates[at]?.term ?? 0)) continue;
     if (lastIndex < acknowledged)
       return corrupt(`the log of group ${group} has lost acknowledged entries`);
   }
   const response = membershipResponse(cluster, member.id, false);
-  if (hardStates === undefined || response.kind !== 'member') return response;
+  if (response.kind !== 'member') return response;
   const replicas = logs.map(([group, , lastIndex], i) => ({
     group,
     commit: hardStates[i]?.commit ?? lastIndex,

@@ -43,7 +43,7 @@ const MemberRequest = Type.Object({
   holdsVersion: Type.Optional(Type.Boolean()),
   /** Set by a member that asks to discard its damaged store: the logs in its WAL. */
   rebuild: Type.Optional(Type.Array(LogEnd)),
-  /** The state of each log in `rebuild`. 1.0.0-rc.4 neither sends nor reads it. */
+  /** The state of each log in `rebuild`. */
   hardStates: Type.Optional(
     Type.Array(Type.Object({ term: SafeInteger(0), commit: SafeInteger(0) })),
   ),
@@ -81,7 +81,7 @@ const Membership = Type.Object({
   ),
   /** The highest metadata group replica ID that the node could have had on an earlier disk. */
   formerMetaReplica: SafeInteger(0),
-  /** Only in the answer to a request with `hardStates`: why the member must keep its store for now. */
+  /** Only in the answer to a request with `rebuild`: why the member must keep its store for now. */
   rebuildBlocker: Type.Optional(Type.String()),
 });
 export type Membership = Static<typeof Membership>;

@@ -11,7 +11,6 @@
  * that another peer is about to expose, and a record of its boot would fence the current directory.
  */
 
-import { MIN_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { PeerHello, PeerProcess, RefusalReason } from '../../rpc/transport/transport.js';
 import type { LogIndex, NodeId } from '../../shard/ids.js';
 import { findNode } from '../metadata/cluster-metadata.js';
@@ -58,8 +57,6 @@ export class PeerValidator {
     const { meta, dataDir, applied } = this.#deps;
     // Node IDs are never reused, so a removal holds even if the local metadata is stale.
     if (meta.metadata.removedNodes.includes(hello.node)) return 'removed-node';
-    // The range that this node offers starts at its `bootstrapVersion`, which may be lower.
-    if (hello.versions.max < MIN_CLUSTER_VERSION) return 'no-common-version';
     const hasNewerMetadata = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
     const rejection = hasNewerMetadata ? null : this.#checkAgainstMetadata(hello);
     if (rejection !== null) return rejection;

@@ -87,6 +87,5 @@ const votersOf = (members: readonly ShardMember[]): number[] =>
 const hasAbsorbed = ({ group, range, rangeEpoch }: GroupReport, shard?: ShardRecord): boolean =>
   group !== META_GROUP &&
   shard?.mergeState.kind === 'frozen' &&
-  range !== undefined &&
   rangeEpoch > shard.rangeEpoch &&
   contains(range, shard.range.first);

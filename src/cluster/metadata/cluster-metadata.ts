@@ -205,11 +205,6 @@ export interface ClusterMetadata {
    * All other boundaries come from an explicit shard count or an operator's split.
    */
   readonly autoSplitBoundaries: readonly number[];
-  /**
-   * The number of nodes when an operator last set the shard count or merged shards. It is never read, but
-   * 1.0.0-rc.4 writes it, and the replicas of both releases must stay identical.
-   */
-  readonly manuallyShardedNodes?: number;
   /** Merges in progress, at most one per shard. */
   readonly merges: readonly MergeRecord[];
   readonly nextAttempt: number;

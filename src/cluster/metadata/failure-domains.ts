@@ -8,8 +8,7 @@ type Labels = Readonly<Record<string, string>>;
 /** A shard has at most seven voters, so their shared hosts never outweigh one shared zone. */
 const HOST_WEIGHT = 1 / 8;
 
-export const sharesZone = (a: Labels, b: Labels): boolean =>
-  a.zone !== undefined && a.zone === b.zone;
+const sharesZone = (a: Labels, b: Labels): boolean => a.zone !== undefined && a.zone === b.zone;
 
 export const sharesHost = (a: Labels, b: Labels): boolean =>
   a.host !== undefined && a.host === b.host && a.zone === b.zone;

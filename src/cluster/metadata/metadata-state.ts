@@ -3,7 +3,7 @@
  * a single record, and watched by routing, the transport and the reconciler.
  */
 
-import { STORED_VERSIONS } from '../../api/cluster-versions.js';
+import { INITIAL_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import {
   createStateMachine,
   type StateMachine,
@@ -19,7 +19,7 @@ const RECORD_KEY = 'metadata';
 
 export class MetadataState {
   /** See `Identity.bootstrapVersion`. */
-  bootstrapVersion: number = STORED_VERSIONS.initial;
+  bootstrapVersion: number = INITIAL_CLUSTER_VERSION;
   #metadata: ClusterMetadata;
   #hasLocalReplica = false;
   readonly #watchers = new Set<(metadata: ClusterMetadata) => void>();

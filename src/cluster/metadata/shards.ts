@@ -3,7 +3,6 @@
  * new replicas, and apply the shards' reports.
  */
 
-import { STORED_VERSIONS } from '../../api/cluster-versions.js';
 import { minBy } from '../../common/ranking.js';
 import { effectiveReplicationFactor } from '../../shard/bootstrap.js';
 import type { BucketRange, Descriptor, MergeState } from '../../shard/descriptor.js';
@@ -26,7 +25,7 @@ import {
   upsertById,
   withShard,
 } from './cluster-metadata.js';
-import { domainOverlap, sharesZone } from './failure-domains.js';
+import { domainOverlap } from './failure-domains.js';
 
 export const currentPlacement = (shard: ShardRecord): readonly Placement[] =>
   shard.members.map(({ node, role }) => ({ node, role }));
@@ -160,18 +159,13 @@ export function pickTargetNode(
   const sameKind = remaining.filter(
     (member) => isReadReplica(metadata, member) === needsReadReplica,
   );
-  // This runs as the metadata log applies, so a replay must pick the node that was picked then.
-  const overlap = (labels: NodeRecord['labels']): number =>
-    metadata.clusterVersion >= STORED_VERSIONS.hostLabel
-      ? domainOverlap(labels, sameKind.map(labelsOf))
-      : Number(remaining.some((member) => sharesZone(labels, labelsOf(member))));
   const candidates = metadata.nodes
     .filter((node) => node.lifecycle === 'serving' && mayVote(node) !== needsReadReplica)
     .filter(({ id }) => !metadata.unreachableNodes.includes(id) && !isCordoned(metadata, id))
     .filter(({ id }) => id !== from && !includesNode(remaining, id));
   const best = minBy(candidates, ({ id, nearlyFull, labels }) => [
     nearlyFull ? 1 : 0,
-    overlap(labels),
+    domainOverlap(labels, sameKind.map(labelsOf)),
     metadata.shards.filter(({ members, desired }) => includesNode(desired ?? members, id)).length,
     id,
   ]);

@@ -43,14 +43,14 @@ export function newSourceCache(memory: MemoryBudget): SourceCache {
 
 /** Decides which sources one message includes. */
 export class OutgoingSources {
-  /** Whether the receiver can decode the IDs of scripts. Every release decodes those of libraries. */
+  /** A script's ID is worth computing only if the receiver remembers the source for later messages. */
   readonly allowsScriptIds: boolean;
   readonly #delivered: DeliveredIds | undefined;
   #included: Set<string> | undefined;
 
-  constructor(delivered?: DeliveredIds, allowsScriptIds = false) {
+  constructor(delivered?: DeliveredIds) {
     this.#delivered = delivered;
-    this.allowsScriptIds = allowsScriptIds;
+    this.allowsScriptIds = delivered !== undefined;
   }
 
   /** Returns true, at most once per ID, if the caller must write the source. */

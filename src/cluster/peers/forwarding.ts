@@ -1,6 +1,5 @@
 /** Forwarding of client requests to the node that leads their shard: both ends of the RPC. */
 
-import { SCRIPT_ID_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../api/limits.js';
 import { replyBytes, toRecorded } from '../../api/reply.js';
@@ -65,15 +64,12 @@ function tryDecodeResponse(body: Uint8Array): ForwardResponse | null {
   }
 }
 
-export function forwardOver(
-  transport: Pick<Transport, 'request'>,
-  clusterVersion: () => number,
-): Forward {
+export function forwardOver(transport: Pick<Transport, 'request'>): Forward {
   const deliveredByNode = new Map<NodeId, DeliveredIds>();
   return (to, forward, timeoutMs, done) => {
     const delivered = deliveredByNode.get(to) ?? newDeliveredIds();
     deliveredByNode.set(to, delivered);
-    const sources = new OutgoingSources(delivered, clusterVersion() >= SCRIPT_ID_CLUSTER_VERSION);
+    const sources = new OutgoingSources(delivered);
     const body = encodeForward(forward, timeoutMs, sources);
     transport.request(to, FORWARD_ID, body, timeoutMs, (failure, response) => {
       const decoded = failure === null ? tryDecodeResponse(response) : null;

@@ -37,7 +37,7 @@ export function definePeerMethods(
   transport: Pick<Transport, 'request'>,
   local: () => LocalNode,
 ) {
-  const forward = forwardOver(transport, () => local().meta.clusterVersion);
+  const forward = forwardOver(transport);
   const peers = {
     /** Number of client commands forwarded since this node started. */
     forwardedCommands: 0,

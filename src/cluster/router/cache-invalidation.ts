@@ -21,11 +21,8 @@ const CACHE_LEASE_WAIT_MS = 1.1 * CACHE_LEASE_MS;
 /** Covers a cache lease, the leader lease behind its read, and the time that an invalidation takes. */
 const DISCONNECTED_MS = 3 * CACHE_LEASE_MS;
 
-/**
- * The nodes that have been disconnected for `DISCONNECTED_MS`. A node of 1.0.0-rc.4 answers `true`
- * until it has applied the rise to cluster version 11.
- */
-type Confirmation = readonly number[] | true;
+/** The nodes that have been disconnected for `DISCONNECTED_MS`. */
+type Confirmation = readonly number[];
 
 export type CacheName = 'scripts' | 'functions';
 
@@ -61,8 +58,7 @@ export const clusterInvalidation =
         peers.map(({ id }) => call(nodeId(id), cache, CACHE_LEASE_MS / 2)),
       );
       const hasNoLease = (id: number) =>
-        isDisconnected(id) &&
-        confirmed.every((nodes) => nodes === undefined || (nodes !== true && nodes.includes(id)));
+        isDisconnected(id) && confirmed.every((nodes) => nodes === undefined || nodes.includes(id));
       const isComplete = peers.every(({ id }, i) => confirmed[i] !== undefined || hasNoLease(id));
       if (latest === null || !isComplete)
         await sleep(clock, Math.max(0, leasesEndAt - clock.monotonic()));

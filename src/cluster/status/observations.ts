@@ -14,8 +14,6 @@ export interface Observations {
     Pick<NodeReport, 'groups' | 'load' | 'tables' | 'storeDamage' | 'conditions'>
   >;
   readonly options: Options;
-  /** What `leaderLeases` resolves to. */
-  readonly usesLeases: boolean;
   /** Unix time in milliseconds. */
   readonly now: number;
 }

@@ -176,19 +176,12 @@ function shardsOutsideZone({ status, metadata, options: { leaderZone } }: Observ
 }
 
 function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {
-  const { metadata, options, usesLeases } = observed;
+  const { metadata } = observed;
   const remedy = stoppedBalancer(observed);
   if (remedy !== null)
     yield {
       kind: metadata.balancing ? 'balancer-off' : 'balancer-paused',
       summary: 'Shards are not split or moved, and the replicas of a failed node are not replaced.',
       remedy,
-    };
-  if (!usesLeases && options.leaderLeases === 'auto')
-    yield {
-      kind: 'leases-off',
-      summary: 'An upgrade has left leader leases off, so reads wait for a quorum round trip.',
-      remedy:
-        'If the drift of the clocks is bounded, run `rkv config set leaderLeases on`. To keep quorum reads, run `rkv config set leaderLeases off`.',
     };
 }

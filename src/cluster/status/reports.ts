@@ -64,8 +64,7 @@ export interface GroupReport {
   /** Based on the requests that this node served. */
   readonly hottest: readonly HotKey[];
   readonly members: readonly ShardMember[];
-  /** 1.0.0-rc.4 omits it. */
-  readonly range?: BucketRange;
+  readonly range: BucketRange;
   readonly rangeEpoch: number;
   readonly membersEpoch: number;
   /** Replication progress of every member. Empty on followers. */
@@ -133,9 +132,9 @@ export interface NodeReport {
   readonly groups: readonly GroupReport[];
   readonly load: NodeLoadReport;
   readonly conditions: NodeConditions;
-  /** Set while the node waits to rebuild its store. 1.0.0-rc.4 omits it. */
+  /** Set while the node waits to rebuild its store. */
   readonly storeDamage?: StoreDamageReport | undefined;
-  /** Whether the disk is failing a read, even if not yet for long. 1.0.0-rc.4 omits it. */
+  /** Whether the disk is failing a read, even if not yet for long. */
   readonly hasFailingRead?: boolean;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;

@@ -165,5 +165,5 @@ export type EntryPayload =
  */
 export const ENTRY_VERSION = 10;
 
-/** The version of every entry without writes, and of the writes that an old log may still hold. */
+/** The lowest entry version this build can apply, and the version of every entry without writes. */
 export const MIN_ENTRY_VERSION = 9;

@@ -186,8 +186,6 @@ export class RestoreOperations {
       const loaded = this.#source.meta(ref);
       return loaded?.type === key.type && loaded.tree !== null;
     }
-    if (expiresAt !== null && expiresAt <= this.#source.now) return false;
-    // A restore that 1.0.0-rc.2 started has left the cluster's idempotency records in place.
-    return ref.database !== IDEMPOTENCY_DATABASE || this.#source.meta(ref) === null;
+    return expiresAt === null || expiresAt > this.#source.now;
   }
 }

@@ -101,10 +101,6 @@ export class Interpreter {
     this.#install('math', () => mathOverrides(running));
     this.#install('os', () => ({ clock: (lua) => lua.push(running().cpuSeconds) }));
     this.#install('redis', () => redisLibrary(running));
-    // Only the sandbox can reach this table.
-    this.#install('host', () => ({
-      checkServerAlias: (lua) => lua.push(running().checkServerAlias() ?? false),
-    }));
     this.#install('cjson', () =>
       cjsonLibrary(() => this.invocation?.jsonSettings ?? defaultJsonSettings()),
     );

@@ -1,7 +1,6 @@
 /** The state of one running script, and the commands that it calls. */
 
 import { LRUCache } from 'lru-cache';
-import { SERVER_ALIAS } from '../../api/cluster-versions.js';
 import { newStepBudget } from '../../api/glob.js';
 import {
   auditMessage,
@@ -19,7 +18,6 @@ import { type Denial, denialText, Permissions } from '../access/permissions.js';
 import { isPublish, parseMessage } from '../commands/publish.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
 import { unsupportedCommandText } from '../commands/unsupported.js';
-import { CommandError } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { defaultJsonSettings } from './libraries/cjson.js';
 import { type Protocol, scriptError } from './replies.js';
@@ -132,17 +130,6 @@ export class Invocation {
     if (this.abandonedBy === null) this.#txn.charge(steps);
     else this.#unwindSteps += steps;
     if (this.#unwindSteps > UNWIND_STEPS) throw this.abandonedBy;
-  }
-
-  /** Returns an error message while the cluster version does not allow Lua's `server`, or else null. */
-  checkServerAlias(): string | null {
-    try {
-      this.#txn.requireClusterVersion(SERVER_ALIAS.clusterVersion, SERVER_ALIAS.description);
-      return null;
-    } catch (error) {
-      if (error instanceof CommandError) return error.message;
-      throw error;
-    }
   }
 
   checkSize(bytes: number, newBytes?: number): void {

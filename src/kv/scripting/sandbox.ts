@@ -69,15 +69,10 @@ function globals.load(read, name)
 end
 
 getmetatable('').__metatable = protect({ __index = globals.string })
-local checkServerAlias = host.checkServerAlias
 local strict = {
   __index = function(scope, name)
-    -- Valkey's alias is resolved on each access, because it depends on the cluster version.
-    if name == 'server' and rawget(scope, 'redis') then
-      local problem = checkServerAlias()
-      if problem then error({ err = problem }) end
-      return scope.redis
-    end
+    -- Valkey's alias for whichever redis table this scope has.
+    if name == 'server' and rawget(scope, 'redis') then return scope.redis end
     error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
   end,
 }

@@ -68,7 +68,7 @@ export interface Caveats {
   readonly uncertainWrites: { readonly count: number; readonly first: string } | null;
 }
 
-/** Stored as JSON, and opaque to the server. Version 1.0.0-rc.2 wrote none of the optional fields. */
+/** Stored as JSON, and opaque to the server. */
 export interface Checkpoint {
   /** Random for each importer. With `sequence`, it makes every checkpoint unique. */
   readonly owner: string;

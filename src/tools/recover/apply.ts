@@ -12,7 +12,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { RestoreState } from '../../api/backup.js';
-import { MIN_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { reconcile } from '../../cluster/jobs/job-lifecycle.js';
 import { DESCRIPTOR_FORMAT } from '../../cluster/membership/initial-groups.js';
@@ -101,8 +100,6 @@ export function applyPlan(plan: RecoveryPlan, lockDir?: LockDir): Promise<void> 
         recoveryPlan: undefined,
         storeDamage: undefined,
         bootstrapped: true,
-        // A survivor that never finished its bootstrap has not recorded a supported version.
-        clusterVersion: Math.max(dataDir.identity.clusterVersion, MIN_CLUSTER_VERSION),
         // What the old replicas acknowledged no longer binds this node.
         fenced: undefined,
         bootEnds: Object.fromEntries(dataDir.identity.boots.map((boot) => [boot, 0])),

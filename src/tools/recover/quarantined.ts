@@ -1,7 +1,6 @@
 /**
- * Reviews quarantined replicas. The flag has no stored reason, and 1.0.0-rc.4 also set it after a
- * failed read. Checksums cannot clear a replica that diverged from its peers, so using one takes
- * `--force`.
+ * Reviews quarantined replicas. The flag has no stored reason, and checksums cannot clear a replica
+ * that diverged from its peers, so using one takes `--force`.
  */
 import { decodeEntry } from '../../kv/entry/codec.js';
 import { NONE } from '../../kv/handler/txn.js';

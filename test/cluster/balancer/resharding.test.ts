@@ -99,7 +99,7 @@ describe('small adjacent shards', () => {
 });
 
 describe('the shard count', () => {
-  const automatic = (nodes: number) => ({ ...newMetadata(nodes, 1), manuallyShardedNodes: 0 });
+  const automatic = (nodes: number) => newMetadata(nodes, 1);
   const splitReasons = (view: ClusterView) =>
     [...planAll(view)].flatMap((step) => (step.do === 'split' ? [step.why] : []));
 

@@ -93,16 +93,13 @@ describe('a lost disk', () => {
     }
   });
 
-  it('is removed together with other lost disks, except while an older log is replayed', () => {
-    const replaceSecondDisk = (clusterVersion: number) => {
-      const initial = newMetadata(5, 1, 5);
-      const nodes = initial.nodes.map((node) =>
-        node.id === 1 ? { ...node, lifecycle: 'lost' as const } : node,
-      );
-      return applyAll({ ...initial, nodes, clusterVersion }, replace);
-    };
-    expect(getShard(replaceSecondDisk(11), 1).desired?.map(({ node }) => node)).toEqual([3, 4, 5]);
-    expect(replaceSecondDisk(10).jobs).toMatchObject([{ error: 'node 1 has lost its disk' }]);
+  it('is removed together with other lost disks', () => {
+    const initial = newMetadata(5, 1, 5);
+    const nodes = initial.nodes.map((node) =>
+      node.id === 1 ? { ...node, lifecycle: 'lost' as const } : node,
+    );
+    const replacing = applyAll({ ...initial, nodes }, replace);
+    expect(getShard(replacing, 1).desired?.map(({ node }) => node)).toEqual([3, 4, 5]);
   });
 
   it('has its former replica IDs passed on to the new disk', () => {

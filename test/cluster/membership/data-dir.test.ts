@@ -208,7 +208,7 @@ describe('openDataDir rejects', () => {
 
   it('data of an unsupported cluster version', async () => {
     const open = await openDataDir(request());
-    expect(open.identity.clusterVersion).toBe(9);
+    expect(open.identity.clusterVersion).toBe(13);
     await open.update({ clusterVersion: SUPPORTED_VERSIONS.max });
     await open.release();
     await initialize();
@@ -226,13 +226,8 @@ describe('openDataDir rejects', () => {
   it.each([
     [{ format: 1 }, 'has data format 1', 'older rkv'],
     [{ format: 8 }, 'has data format 8, but this rkv only reads format 10', 'older rkv'],
-    [{ format: 10, clusterVersion: 9, bootstrapped: true }, 'at version 9', 'rc.4'],
-    [{ format: 10, clusterVersion: 10, bootstrapped: true }, 'versions from 11', 'rc.4'],
-    [
-      { format: 10, clusterVersion: 9, bootstrapped: false, bootstrapVersion: 9 },
-      'at version 9',
-      'rc.4',
-    ],
+    [{ format: 10, clusterVersion: 12, bootstrapped: true }, 'versions from 13', 'older rkv'],
+    [{ format: 10, clusterVersion: 9, bootstrapped: false }, 'at version 9', 'older rkv'],
   ])('an older directory (%j) and leaves it untouched', async (fields, message, hint) => {
     const text = JSON.stringify({ ...fields, crc: crc32(Buffer.from(JSON.stringify(fields))) });
     await mkdir(dir, { mode: 0o755 });

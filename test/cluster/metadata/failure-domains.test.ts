@@ -4,11 +4,11 @@ import { pickTargetNode } from '../../../src/cluster/metadata/shards.js';
 import { getShard, newMetadata } from './support.js';
 
 /** The node that takes over from node 1. Each place is a zone and a host, and the first nodes have the shard. */
-function drainTarget(places: string, { replicas = 3, clusterVersion = 10 } = {}) {
+function drainTarget(places: string, { replicas = 3 } = {}) {
   const labels = places.split(' ').map((place) => ({ zone: place[0]!, host: place[1]! }));
   const initial = newMetadata(labels.length, 1, replicas);
   const nodes = initial.nodes.map((node, i) => ({ ...node, labels: labels[i]! }));
-  return pickTargetNode({ ...initial, nodes, clusterVersion }, getShard(initial, 1), 1)?.id;
+  return pickTargetNode({ ...initial, nodes }, getShard(initial, 1), 1)?.id;
 }
 
 it('prefers an unused host within a zone', () => {
@@ -21,9 +21,4 @@ it('tells equal host names in different zones apart', () => {
 
 it('shares a host rather than give one zone a majority', () => {
   expect(drainTarget('c2 a1 a2 b1 c1 a3 b1', { replicas: 5 })).toBe(7);
-});
-
-it('ignores hosts while the metadata is at version 9, as every release does', () => {
-  expect(drainTarget('a1 a2 a3 a2 a3 a1', { clusterVersion: 9 })).toBe(4);
-  expect(drainTarget('c2 a1 a2 b1 c1 a3 b1', { replicas: 5, clusterVersion: 9 })).toBe(6);
 });

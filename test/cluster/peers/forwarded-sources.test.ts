@@ -1,5 +1,4 @@
 import { describe, expect, it, vi } from 'vitest';
-import { SCRIPT_ID_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import { forwardOver, serveForwards } from '../../../src/cluster/peers/forwarding.js';
 import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -47,7 +46,7 @@ function startReceiver() {
   return { messenger, memory, executed };
 }
 
-function connect(clusterVersion = SCRIPT_ID_CLUSTER_VERSION) {
+function connect() {
   const link = { receiver: startReceiver(), isDown: false, lastMessage: '' };
   const request: Transport['request'] = (_to, method, body, _timeoutMs, done) => {
     link.lastMessage = Buffer.from(body).toString('latin1');
@@ -55,7 +54,7 @@ function connect(clusterVersion = SCRIPT_ID_CLUSTER_VERSION) {
     else
       link.receiver.messenger.serve(method, body, (response) => done(null, Buffer.from(response)));
   };
-  const forward = forwardOver({ request }, () => clusterVersion);
+  const forward = forwardOver({ request });
   /** Returns the result's kind, and how often the message contained `SOURCE`. */
   async function send(work: Request, to = 1) {
     const { kind } = await new Promise<RouteResult>((resolve) =>
@@ -102,13 +101,6 @@ it('keeps sources within the budget, even for a message that exceeds it', async 
   expect(scriptCache).toBeLessThanOrEqual(4 * MIB);
   expect(await send(EVAL)).toEqual(['unreachable', 0]);
   expect(await send(EVAL)).toEqual(['reply', 1]);
-});
-
-it('keeps the format of 1.0.0-rc.4 at its cluster version', async () => {
-  const { link, send } = connect(11);
-  await send(EVAL);
-  await send(EVAL);
-  expect(link.lastMessage).toBe(`\x01\x01\xe8\x07\0\0\0\x04eval\0\x02\xe8\x07${SOURCE}\x010\0\0\0`);
 });
 
 it("does not confuse a script with one whose text is the first one's ID", () => {

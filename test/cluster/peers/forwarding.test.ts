@@ -45,12 +45,7 @@ function forwardResult(
   const request: Transport['request'] = (_to, _method, _bytes, _timeoutMs, done) =>
     done(failure, body);
   const results: RouteResult[] = [];
-  forwardOver({ request }, () => 12)(
-    nodeId(2),
-    forward,
-    1000,
-    (response) => void results.push(response),
-  );
+  forwardOver({ request })(nodeId(2), forward, 1000, (response) => void results.push(response));
   expect(results).toHaveLength(1);
   return results[0];
 }

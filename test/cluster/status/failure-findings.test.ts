@@ -52,7 +52,6 @@ function findings(fault: Fault): string {
     metadata,
     reports,
     options: defaultOptions(),
-    usesLeases: true,
     now: NOW,
   })
     .map(({ kind, nodes }) => `${kind} ${nodes}`.trim())
@@ -65,9 +64,10 @@ const tls = (days: number, hasReloadFailed = false) => ({
 const restoring = (backupId: string) => ({
   restore: { id: 1, backupId, phase: 'loading', revision: 0, timeShiftMs: 0 } as const,
 });
+const PREVIOUS = SUPPORTED_VERSIONS.max - 1;
 const oneOldNode = HEALTHY.nodes.map((node) => ({
   ...node,
-  versions: { min: 11, max: node.id === 2 ? 11 : SUPPORTED_VERSIONS.max },
+  versions: { min: PREVIOUS, max: node.id === 2 ? PREVIOUS : SUPPORTED_VERSIONS.max },
 }));
 
 it.each<[string, Fault]>([
@@ -84,7 +84,7 @@ it.each<[string, Fault]>([
   ['setting-ignored 1', { conditions: { ignoredSettings: ['future'] } }],
   ['certificate-expiring 1', tls(13)],
   ['tls-reload-failed 1', tls(15, true)],
-  ['upgrade-unfinished 2', { metadata: { clusterVersion: 11, nodes: oneOldNode } }],
+  ['upgrade-unfinished 2', { metadata: { clusterVersion: PREVIOUS, nodes: oneOldNode } }],
   ['backup-old', { metadata: { lastBackupAt: NOW - 2 * DAY_MS } }],
   ['restore-unfinished', { metadata: restoring('ab') }],
   ['importing', { metadata: restoring('import'), conditions: { restorePollAgeMs: DAY_MS } }],

@@ -65,7 +65,6 @@ function findings(
     ),
     options: defaultOptions(options),
     metadata,
-    usesLeases: true,
     now: 0,
   });
 }
@@ -197,7 +196,6 @@ it.each([
     reports: new Map([[1, { ...report({}), groups, tables: { ...tables, compressionRatio: 1 } }]]),
     options: defaultOptions(),
     metadata,
-    usesLeases: true,
     now: 0,
   });
   expect(found).toMatchObject(summaries.map((text) => ({ summary: expect.stringMatching(text) })));

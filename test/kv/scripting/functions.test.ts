@@ -76,26 +76,15 @@ it.each([
   "local api = server api.register_function('f', function() return 1 end)",
   "local server = server server.register_function('f', function() return 1 end)",
   "server.log(server.LOG_DEBUG, '') redis.register_function('f', function() return 1 end)",
-])('stores no library that an older node could not open: %s', (code) => {
-  keyspace.clusterVersion = 11;
-  expect(load(code)).toMatch(/version 12/);
-  keyspace.clusterVersion = 12;
+])("loads a library that uses Valkey's alias: %s", (code) => {
   expect(load(code)).toBe('l');
   expect(keyspace.run('fcall', 'f', 0)).toBe(1);
 });
 
-it("offers Valkey's alias only once every node has it", () => {
-  keyspace.clusterVersion = 11;
+it("gives Valkey's alias the same abilities as `redis`", () => {
   expect(load("redis.register_function('f', function() return server == redis end)")).toBe('l');
-  expect(keyspace.run('fcall', 'f', 0)).toMatch(/version 12/);
-  expect(keyspace.run('eval', 'return server == redis', 0)).toMatch(/version 12/);
-  keyspace.clusterVersion = 12;
   expect(keyspace.run('fcall', 'f', 0)).toBe(1);
+  expect(keyspace.run('eval', 'return server == redis', 0)).toBe(1);
   expect(keyspace.run('eval', 'server.call = nil', 0)).toMatch(/readonly/);
   expect(load("server.call('ping')")).toMatch(/nonexistent/);
-});
-
-it('loads a library that only mentions the alias during an upgrade', () => {
-  keyspace.clusterVersion = 11;
-  expect(load("redis.register_function('f', function() end) -- or server.call")).toBe('l');
 });

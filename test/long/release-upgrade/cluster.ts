@@ -1,4 +1,4 @@
-/** A secure cluster in which each node runs either the previous release or this build. */
+/** A secure cluster in which each node runs either an old or a new build. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -9,14 +9,11 @@ import { connect } from '../../../src/client/connect.js';
 import { type NodePorts, portsForNode } from '../../../src/launcher/ports.js';
 import { compareReplicas } from '../../../src/tools/chaos/checks.js';
 import { type Running, waitUntilReady } from '../../integration/serve.js';
-import { PROJECT, reserveBasePort, type Sandbox, waitFor } from '../../integration/support.js';
+import { reserveBasePort, type Sandbox, waitFor } from '../../integration/support.js';
 import type { useCertificates } from '../../support/certificates.js';
 
-/** `held` is this build with `--hold-cluster-version`, and `retired` is a release before `old`. */
-export type Build = 'retired' | 'old' | 'held' | 'new';
-
-/** 1.0.0-rc.4. */
-export const PREVIOUS_RELEASE = { commit: '1dd576cf', clusterVersion: 11 };
+/** `held` is the new build with `--hold-cluster-version`. */
+export type Build = 'old' | 'held' | 'new';
 
 /** The password of every user. */
 export const PASSWORD = 'upgrade-password';
@@ -27,11 +24,9 @@ const LEVELS = { info: 30, warn: 40, error: 50 };
 interface Setup {
   readonly sandbox: Sandbox;
   readonly certificates: ReturnType<typeof useCertificates>;
-  /** The built tree of the previous release. */
+  /** The built trees of the two releases. */
   readonly oldRoot: string;
-  readonly retiredRoot?: string;
-  /** Extra flags of `rkv serve`. */
-  readonly flags?: (id: number) => readonly string[];
+  readonly newRoot: string;
 }
 
 export class MixedCluster {
@@ -110,20 +105,9 @@ export class MixedCluster {
     return use(redis).finally(() => redis.disconnect());
   }
 
-  /** Runs the CLI of a build against a node. */
-  cli(build: Build, id: number, ...args: string[]) {
-    const { sandbox, certificates } = this.setup;
-    const env = {
-      RKV_ENDPOINTS: this.address(id, 'grpc'),
-      RKV_CACERT: certificates.path('ca.crt'),
-      RKV_PASSWORD_FILE: sandbox.path('password'),
-    };
-    return sandbox.rkv(args, { env, program: this.#program(build) });
-  }
-
   /** A node that was not part of the bootstrap joins through node 1. */
   async start(id: number, build: Build): Promise<void> {
-    const { sandbox, certificates, flags } = this.setup;
+    const { sandbox, certificates } = this.setup;
     const peers = this.#bootstrapIds.map((each) => `${each}=${this.address(each, 'peer')}`);
     const membership = this.#bootstrapIds.includes(id)
       ? ['--node-id', `${id}`, '--bootstrap', peers.join()]
@@ -144,7 +128,7 @@ export class MixedCluster {
       // Avoids the wrapper process, so that SIGKILL reaches the node itself.
       UV_THREADPOOL_SIZE: '16',
     };
-    const args = ['serve', '--data-dir', this.dataDir(id), ...membership, ...(flags?.(id) ?? [])];
+    const args = ['serve', '--data-dir', this.dataDir(id), ...membership];
     const child = sandbox.start(args, { env, program: this.#program(build) });
     // A node that refuses to start reports that in the rejection, and not in the cluster's log.
     let startupLog: string | null = '';
@@ -217,8 +201,7 @@ export class MixedCluster {
   }
 
   #program(build: Build): string {
-    const { retiredRoot, oldRoot } = this.setup;
-    const roots = { retired: retiredRoot!, old: oldRoot, held: PROJECT, new: PROJECT };
-    return join(roots[build], 'bin/run.js');
+    const { oldRoot, newRoot } = this.setup;
+    return join(build === 'old' ? oldRoot : newRoot, 'bin/run.js');
   }
 }

@@ -4,7 +4,6 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { type Reply, replyBytes } from '../../../src/api/reply.js';
 import type { ReadMode } from '../../../src/api/request.js';
 import { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
@@ -165,7 +164,6 @@ function fakeNode(nodeId: number): RespNodeView {
       sharedBytes: 1024,
       usedBytes: { longCommands: 7 },
     }),
-    clusterVersion: () => SUPPORTED_VERSIONS.max,
     peerReplicas: async () => [],
     localStats: () => ({
       wal: { bytes: 0, writable: true },

@@ -1,6 +1,6 @@
 /** The identity files of a simulated data directory, which persist across restarts. */
 
-import { STORED_VERSIONS } from '../../../src/api/cluster-versions.js';
+import { INITIAL_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import type { DataDir, DataDirOptions } from '../../../src/cluster/membership/data-dir.js';
 import {
   decodeIdentity,
@@ -39,12 +39,6 @@ export class SimDataDir {
     }
   }
 
-  /** Makes a stopped node's directory like one that began on 1.0.0-rc.2, and has been upgraded. */
-  forgetBootstrapVersion(): void {
-    const { bootstrapVersion: _, ...identity } = this.#identity!;
-    this.#identity = identity;
-  }
-
   /** The durable identity. */
   get identity(): Identity | null {
     return this.#identity;
@@ -73,7 +67,7 @@ export class SimDataDir {
       this.#identity && decodeIdentity(Buffer.from(encodeIdentity(this.#identity)), 'node.json');
     const diskId = `disk-${request.nodeId}${this.#idSuffix}`;
     const initial = {
-      clusterVersion: STORED_VERSIONS.initial,
+      clusterVersion: INITIAL_CLUSTER_VERSION,
       clusterId: request.clusterId ?? request.freshClusterId ?? 'sim',
       nodeId: request.nodeId,
       bootstrapped: false,

@@ -15,7 +15,7 @@ import type { Interceptor } from '../node/step-interceptors.js';
 import { apply, plan, replicasOf, settle } from '../recovery/harness.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';
-import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
+import { SCENARIO_TIMEOUT_MS, type Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
@@ -543,18 +543,6 @@ describe('the cluster', () => {
     await stopNode(s, 1);
     await s.start(1);
     expect(savedBuffers(s, 1)).toEqual([]);
-  });
-
-  it('refuses an archiver while its version is held', async () => {
-    const s = await Scenario.open({ options: { holdClusterVersion: true } });
-    const { archive } = new ArchiveClient(s.cluster);
-    const version = { feed: '', renewals: 0 };
-    const calls: (() => Promise<unknown>)[] = [
-      () => archive.renew({ owner: 'owner', release: false }, TIMEOUT_MS),
-      () => archive.mark(100, TIMEOUT_MS),
-      () => archive.read({ version, after: [], until: [], archived: [] }, TIMEOUT_MS),
-    ];
-    for (const call of calls) await expect(settle(s, call())).rejects.toThrow('cluster version');
   });
 });
 

@@ -1,10 +1,9 @@
 /** The cluster version that nodes use after a bootstrap or a join. */
 
-import { describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
-import { bulk, replyByProtocol } from '../../../src/api/reply.js';
 import type { SimNode } from '../node/sim-node.js';
-import { command } from './client.js';
+import { simulateNextRelease } from './next-release.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
@@ -12,6 +11,8 @@ vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 /** Long enough for a node to get the metadata, and for the cluster to raise its version. */
 const SETTLE_MS = 5000;
 const TIMEOUT_MS = 5000;
+
+beforeEach(simulateNextRelease);
 
 it('a new node uses the latest version although a bootstrap node has never registered', async () => {
   const scenario = Scenario.create();
@@ -45,18 +46,6 @@ it('the only node that holds the version still holds it after losing its disk', 
     expect(dataDir.identity?.clusterVersion).toBe(SUPPORTED_VERSIONS.min);
 });
 
-it('a held cluster accepts JSON commands, and records their replies', async () => {
-  const scenario = await Scenario.open({ options: { holdClusterVersion: true } });
-  await scenario.execute(command('json.set', 'k', '$', '1'));
-  // The retries get the recorded reply, from the leader or forwarded.
-  const requestId = scenario.nextRequestId();
-  for (const node of scenario.cluster.nodes) {
-    const attempt = scenario.send(command('json.numincrby', 'k', '.', '1'), node, requestId);
-    await scenario.awaitReply(attempt);
-    expect(attempt.reply).toEqual(replyByProtocol(bulk('2'), [2]));
-  }
-});
-
 function restartAll(scenario: Scenario, holdClusterVersion: boolean): void {
   for (const node of scenario.cluster.nodes) {
     if (node.up) scenario.kill(node.id);
@@ -68,7 +57,6 @@ function restartAll(scenario: Scenario, holdClusterVersion: boolean): void {
 describe.each([3, 4])('a crash while %i nodes bootstrap', (nodes) => {
   const STEPS: Record<string, (node: SimNode) => boolean> = {
     'created its directory': ({ dataDir }) => dataDir.identity !== null,
-    'recorded the version': ({ dataDir }) => dataDir.identity?.bootstrapVersion !== undefined,
     finished: ({ dataDir }) => dataDir.identity?.bootstrapped === true,
   };
 
@@ -92,21 +80,4 @@ describe.each([3, 4])('a crash while %i nodes bootstrap', (nodes) => {
       }
     },
   );
-});
-
-it('does not finish a bootstrap whose shards 1.0.0-rc.2 began to create', async () => {
-  const scenario = Scenario.create({ nodes: 4, replicas: 3, options: { shards: 1 } });
-  const node = scenario.node(1);
-  restartAll(scenario, false);
-  await scenario.until('node 1 has a directory', () => node.dataDir.identity !== null);
-  const restoreIdentity = node.dataDir.snapshot();
-  await scenario.until('node 1 has its groups', () => node.dataDir.identity!.bootstrapped);
-  scenario.kill(1);
-  // That release recorded no version before it created the groups.
-  restoreIdentity();
-  // The other nodes are down, so only the directory can cause the refusal.
-  for (const id of [2, 3, 4]) scenario.kill(id);
-  node.expectedFatalErrors.add('WRONG_IDENTITY');
-  node.start();
-  await scenario.until('node 1 has exited', () => !node.up);
 });

@@ -1,4 +1,5 @@
 /** Each fault has a finding, which ends once its advice is followed. */
+
 import { expect, it, vi } from 'vitest';
 import { IMPORT_BACKUP_ID, RESTORE_PROGRESS_KEY } from '../../../src/api/backup.js';
 import type { Finding } from '../../../src/api/status.js';
@@ -7,6 +8,7 @@ import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { clusterFindings } from '../../../src/server/metrics/exporter.js';
 import { type Checkpoint, importHeader } from '../../../src/tools/migrate/checkpoint.js';
 import { command } from './client.js';
+import { simulateNextRelease } from './next-release.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
@@ -146,7 +148,8 @@ it('a balancer that is paused and off', async () => {
   await expectResolved();
 });
 
-it('a held version, and then the leases that an old cluster has off', async () => {
+it('a held version', async () => {
+  simulateNextRelease();
   await open({ holdClusterVersion: true });
   for (const { id, deps } of scenario.cluster.nodes) {
     await expectFinding('version-held', [1, 2, 3].slice(id - 1), 'without `--hold-cluster', 'ok');
@@ -155,13 +158,7 @@ it('a held version, and then the leases that an old cluster has off', async () =
     Object.assign(deps.options, { holdClusterVersion: false });
     await scenario.start(id);
   }
-  await scenario.forgetBootstrapVersion();
-  for (const leaderLeases of ['on', 'off']) {
-    await expectFinding('leases-off', [], `\`rkv config set leaderLeases ${leaderLeases}\``, 'ok');
-    await configure({ leaderLeases });
-    await expectResolved();
-    await configure({ leaderLeases: null });
-  }
+  await expectResolved();
 });
 
 it('an online restore, whose checkpoint is on another node', async () => {

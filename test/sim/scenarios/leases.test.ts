@@ -1,7 +1,6 @@
 /** The rules of leader leases (ADR 47). Node 1 holds the lease, and must never serve a stale read. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { RkvError } from '../../../src/api/errors.js';
 import { LEASE } from '../../../src/api/request.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
@@ -310,39 +309,6 @@ describe('a leader that was frozen together with its clocks', () => {
 });
 
 describe('leases', () => {
-  it('are on in a cluster that was created with its version held', async () => {
-    expect(await acquireLease(await open({ options: { holdClusterVersion: true } }))).toBe(true);
-  });
-
-  it('are off in an upgraded cluster until the operator turns them on', async () => {
-    const scenario = await open({ options: { holdClusterVersion: true } });
-    const identities = () => scenario.cluster.nodes.map(({ dataDir }) => dataDir.identity!);
-    await scenario.forgetBootstrapVersion();
-    await scenario.addNode();
-    for (const { id, deps } of scenario.cluster.nodes) {
-      scenario.kill(id);
-      Object.assign(deps.options, { holdClusterVersion: false });
-      await scenario.start(id);
-    }
-    await scenario.advance(8000);
-    for (const { clusterVersion, bootstrapVersion } of identities()) {
-      expect(clusterVersion).toBe(SUPPORTED_VERSIONS.max);
-      // After a rollback, 1.0.0-rc.4 would decide by this field too.
-      expect(bootstrapVersion).toBeUndefined();
-    }
-    await scenario.makeLeader(1);
-    expect(await acquireLease(scenario)).toBe(false);
-    await setLeases(scenario, 'on');
-    expect(await acquireLease(scenario)).toBe(true);
-  });
-
-  it('stay on in an upgraded cluster that was created with leaseReads', async () => {
-    const scenario = await open({ options: { leaseReads: true } });
-    await scenario.forgetBootstrapVersion();
-    await scenario.makeLeader(1);
-    expect(await acquireLease(scenario)).toBe(true);
-  });
-
   it('are on at a node that joins a new cluster, to which the shard moves', async () => {
     const scenario = await open();
     await scenario.addNode();

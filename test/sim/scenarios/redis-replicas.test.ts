@@ -252,14 +252,4 @@ describe('the advertised replicas', () => {
     await s.advance(3000);
     for (const node of [1, 2, 5]) expect(await counts(s, node)).toEqual([1, 1, 1]);
   });
-
-  it('are only the quorum on a follower while the cluster version is held', async () => {
-    const s = await open(1, {
-      before: (created) =>
-        Object.assign(created.node(1).deps.options, { holdClusterVersion: true }),
-    });
-    expect(await counts(s, 1)).toEqual([2, 2, 2]);
-    expect(await counts(s, 1, 'cluster')).toEqual([2, 2, 2]);
-    expect(await counts(s, 2)).toEqual([1, 1, 1]);
-  });
 });

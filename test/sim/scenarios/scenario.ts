@@ -209,16 +209,6 @@ export class Scenario {
     await this.start(id);
   }
 
-  /** Restarts all nodes as if the cluster had begun on 1.0.0-rc.2, which had no leases by default. */
-  async forgetBootstrapVersion(): Promise<void> {
-    const { nodes } = this.cluster;
-    for (const { id, dataDir } of nodes) {
-      this.kill(id);
-      dataDir.forgetBootstrapVersion();
-    }
-    await this.start(...nodes.map(({ id }) => id));
-  }
-
   // Faults.
 
   /** Slows the disk enough to inject a fault during an operation. */

@@ -8,11 +8,11 @@ const QUEUE_DEPTH = 12;
 const SLOW_READ_MS = 2000;
 
 /** Starts a cluster with cold keys, whose leader is pinned to node 1. */
-async function openCold(options = {}) {
+async function openCold() {
   const scenario = await Scenario.open({
     spreadLeaders: false,
     osCache: { records: 500, readMs: 0, queueDepth: QUEUE_DEPTH },
-    options: { shards: 1, flushAgeMs: 50, scrubBytesPerSecond: 1, ...options },
+    options: { shards: 1, flushAgeMs: 50, scrubBytesPerSecond: 1 },
   });
   await scenario.execute(command('mset', ...KEYS.flatMap((key) => [key, '1'])));
   await scenario.advance(1500);
@@ -66,9 +66,8 @@ it.each(['incr', 'get'])(
 it.each([
   { title: 'uses up 100 IOPS', readMs: 10 * QUEUE_DEPTH, ids: [1], perSecond: 150 },
   { title: 'is as slow as its peers', readMs: SLOW_READ_MS, ids: [1, 2, 3], perSecond: 20 },
-  { title: 'holds the cluster version', readMs: SLOW_READ_MS, ids: [1], perSecond: 8, holds: true },
-])('a leader that $title keeps leading', async ({ readMs, ids, perSecond, holds = false }) => {
-  const { status, setReadMs, load } = await openCold({ holdClusterVersion: holds });
+])('a leader that $title keeps leading', async ({ readMs, ids, perSecond }) => {
+  const { status, setReadMs, load } = await openCold();
   const { term } = (await status()).shards[0]!;
   setReadMs(readMs, ...ids);
   await load('get', perSecond, 25);

@@ -1,6 +1,5 @@
 /** Lost nodes that no group needs do not affect the others. */
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Messenger } from '../../../src/cluster/peers/messenger.js';
+import { describe, expect, it, vi } from 'vitest';
 import { CACHE_LEASE_MS } from '../../../src/cluster/router/cache-invalidation.js';
 import { groupId, META_GROUP, nodeId } from '../../../src/shard/ids.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';
@@ -225,22 +224,6 @@ describe('commands that involve all nodes', () => {
     for (const id of [1, 2, 3]) scenario.cluster.network.disconnect(nodeId(id), nodeId(4), 'reset');
     await scenario.advance(100);
     expect((await redis(scenario, 2, ...load(1))).ms).toBeGreaterThan(CACHE_LEASE_MS);
-  });
-
-  it('outlast the cached functions of a silent node if the others confirm as 1.0.0-rc.4 may', async () => {
-    const { define } = Messenger.prototype;
-    const spy = vi.spyOn(Messenger.prototype, 'define');
-    onTestFinished(() => spy.mockRestore());
-    spy.mockImplementation(function (this: Messenger, name, handler) {
-      return define.call(this, name, name === 'invalidateScripts' ? () => true : handler);
-    });
-    const scenario = await open(4);
-    expect((await redis(scenario, 2, ...load(1))).ms).toBeLessThan(200);
-    scenario.isolate(4);
-    await scenario.advance(10_000);
-    const { result, ms } = await redis(scenario, 2, ...load(2));
-    expect(result).toBe('lib');
-    expect(ms).toBeGreaterThan(CACHE_LEASE_MS);
   });
 
   it('outlast the cached functions of a node that only other nodes reach', async () => {

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { waitFor } from '../../../scripts/lib/process.js';
-import { ARCHIVE_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import type { Client } from '../../../src/client/client.js';
 import { BackupReader } from '../../../src/cluster/backup/backup-stream.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -167,10 +166,8 @@ async function follow({ admin }: Client, archive: Archive, work: () => Promise<v
 
 /** @param client - Of an empty cluster with one shard and `RECORDING_ENV`. */
 export async function recordArchive(client: Client, dir: string): Promise<Recording> {
-  const identity = await waitFor('the cluster version', async () => {
-    const { id, name, version } = (await client.admin.status()).cluster;
-    return version >= ARCHIVE_CLUSTER_VERSION && { clusterId: id, clusterName: name };
-  });
+  const { cluster } = await waitFor('the status', () => client.admin.status());
+  const identity = { clusterId: cluster.id, clusterName: cluster.name };
   const archive = await Archive.openFor(await openDestination(dir), identity);
   await create(client, 'full');
   const stages = [];

@@ -4,7 +4,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { MIN_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import { openDataDir } from '../../../src/cluster/membership/data-dir.js';
 import {
   createInitialGroups,
@@ -53,7 +52,7 @@ async function bootstrap(
       clusterId: 'c',
       immutableOptions: fingerprint,
     });
-    if (finishes) await opened.update({ bootstrapped: true, clusterVersion: MIN_CLUSTER_VERSION });
+    if (finishes) await opened.update({ bootstrapped: true });
     await opened.release();
     await withNode(node, async ({ log, state, writes }) => {
       const meta = new MetadataState(initialMetadata('test', peers, plans, 3));
@@ -130,7 +129,7 @@ it('is idempotent, and rejects a plan if a node has restarted or the data has ch
   expect(await metadataOf(1)).toMatchObject({ removedNodes: [2, 3], balancing: false });
 });
 
-it('leaves a survivor that never finished its bootstrap at a supported version', async () => {
+it('recovers a survivor that never finished its bootstrap', async () => {
   await bootstrap([1], 3, false);
   await applyPlan(await planRecovery([nodeDir(1)]));
   expect((await metadataOf(1)).removedNodes).toEqual([2, 3]);

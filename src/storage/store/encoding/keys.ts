@@ -191,7 +191,7 @@ export const NODE_RECORDS = {
   counts: 0x70,
   /** Descriptor of a replica, by group. */
   replica: 0x72,
-  /** The next bucket to scrub, in one byte. Stored under number 0. Older releases ignore it. */
+  /** The next bucket to scrub, in one byte. Stored under number 0. */
   scrubPosition: 0x73,
 } as const;
 
