@@ -18,7 +18,7 @@ import {
   writeResult,
   writeResultInSteps,
 } from './results.js';
-import { Spool } from './spool.js';
+import { ReplySpool } from './spool.js';
 
 export class ReplyQueue {
   /** The number of queued commands. */
@@ -35,7 +35,7 @@ export class ReplyQueue {
   #tail: PendingCommand | null = null;
   #isEncoding = false;
   /** The open spools, or null if there are none. */
-  #spools: Set<Spool> | null = null;
+  #spools: Set<ReplySpool> | null = null;
   #closed = false;
 
   /** @param onLargeReplyWritten - Only large replies are written after `complete` has returned. */
@@ -118,7 +118,7 @@ export class ReplyQueue {
     while (head?.completed) {
       // The first result was never buffered: it is written as soon as it arrives.
       if (head !== first) this.bufferedBytes -= head.resultBytes;
-      if (head.result instanceof Spool) {
+      if (head.result instanceof ReplySpool) {
         void this.#writeSpool(head, head.result);
         return;
       }
@@ -142,9 +142,9 @@ export class ReplyQueue {
   }
 
   /** Opens a spool for a streamed reply. It is closed at the latest when the queue becomes empty. */
-  readonly openSpool = (): Spool => {
-    const spool = new Spool(this.#context.spools, this.#connection.slot, this.#out.protocol);
-    this.#spools = (this.#spools ?? new Set<Spool>()).add(spool);
+  readonly openSpool = (): ReplySpool => {
+    const spool = new ReplySpool(this.#context.spools, this.#connection.slot, this.#out.protocol);
+    this.#spools = (this.#spools ?? new Set<ReplySpool>()).add(spool);
     if (this.#closed) this.#closeSpools();
     return spool;
   };
@@ -154,7 +154,7 @@ export class ReplyQueue {
     this.#spools = null;
   }
 
-  async #writeSpool(pending: PendingCommand, spool: Spool): Promise<void> {
+  async #writeSpool(pending: PendingCommand, spool: ReplySpool): Promise<void> {
     this.#isEncoding = true;
     pending.result = undefined;
     await (pending.silent || this.#connection.stream(spool.read()));

@@ -20,7 +20,7 @@ import type { SpoolPool, SpoolUsage } from './spool-pool.js';
 const SYNC_BYTES = 8 * 1024 * 1024;
 const LINE_END = Buffer.from('\r\n');
 
-export class Spool implements ReplySink {
+export class ReplySpool implements ReplySink {
   readonly kind = 'error';
   readonly code = 'INTERNAL';
   readonly text = 'ERR a streamed reply was not sent';

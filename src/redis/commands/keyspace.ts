@@ -26,7 +26,7 @@ import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { keyBucket, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { ALL_BUCKETS } from '../slot-maps.js';
-import { Spool } from '../spool.js';
+import { ReplySpool } from '../spool.js';
 
 /**
  * The keys of recent SCAN cursors, so that a scan can resume without searching by hash. This is only
@@ -74,7 +74,7 @@ interface Scan extends LocalCall {
   readonly pattern: Uint8Array | null;
   readonly type: Uint8Array | null;
   /** Collects the matching keys, since their number precedes them in the reply. */
-  readonly spool: Spool;
+  readonly spool: ReplySpool;
 }
 
 /** Returns the buckets whose keys this node lists for the client. */
@@ -193,13 +193,13 @@ async function writeKeys({ client, pushOut, spool }: Scan): Promise<void> {
 }
 
 const withSpool =
-  (handle: (call: LocalCall, spool: Spool) => Promise<void>) =>
+  (handle: (call: LocalCall, spool: ReplySpool) => Promise<void>) =>
   (call: LocalCall): Promise<void> => {
-    const spool = new Spool(call.context.spools, call.client.control.slot, call.out.protocol);
+    const spool = new ReplySpool(call.context.spools, call.client.control.slot, call.out.protocol);
     return handle(call, spool).finally(() => spool.close());
   };
 
-async function scanKeys(call: LocalCall, spool: Spool): Promise<void> {
+async function scanKeys(call: LocalCall, spool: ReplySpool): Promise<void> {
   const { args, out } = call;
   const cursor = parseCursor(args[0] as Uint8Array);
   const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
@@ -233,7 +233,7 @@ async function cursorWouldRewind(scan: Scan, { bucket, after }: ScanPosition): P
   return next?.bucket === bucket && next.after !== null && Buffer.compare(next.after, after) <= 0;
 }
 
-async function listKeys(call: LocalCall, spool: Spool): Promise<void> {
+async function listKeys(call: LocalCall, spool: ReplySpool): Promise<void> {
   const { args, context, out } = call;
   const buckets = await listedBuckets(call, 'keys');
   const scan = { ...call, pattern: args[0] as Uint8Array, type: null, spool, buckets };

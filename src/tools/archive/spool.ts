@@ -24,7 +24,7 @@ const MAX_ITEMS = 20_000;
  * A bounded queue of byte strings, for one producer and one consumer. An item that has to wait behind
  * another goes to a file. The files are unlinked at once, so they are private and end with the process.
  */
-export class Spool<Label> {
+export class SegmentSpool<Label> {
   readonly #directory: string;
   readonly #maxBytes: number;
   readonly #items: { readonly label: Label; readonly contents: Contents }[] = [];

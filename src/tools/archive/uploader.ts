@@ -5,7 +5,7 @@ import { sleep } from '../../common/clock.js';
 import type { ArchiverContext } from './context.js';
 import { FailureReporter } from './events.js';
 import { decodeSegment, type SegmentHeader } from './segment.js';
-import { Spool } from './spool.js';
+import { SegmentSpool } from './spool.js';
 
 const RETRY = new Backoff(200, 3000);
 
@@ -16,7 +16,7 @@ export class Uploader {
   failure: unknown = null;
   hasUploaded = false;
   readonly #context: ArchiverContext;
-  readonly #spool: Spool<OnUploaded>;
+  readonly #spool: SegmentSpool<OnUploaded>;
   readonly #uploadFailures: FailureReporter;
   readonly #spoolFailures: FailureReporter;
   #isUploading = false;
@@ -24,7 +24,7 @@ export class Uploader {
 
   constructor(context: ArchiverContext) {
     this.#context = context;
-    this.#spool = new Spool(context.options.spoolDirectory, context.options.spoolBytes);
+    this.#spool = new SegmentSpool(context.options.spoolDirectory, context.options.spoolBytes);
     this.#uploadFailures = new FailureReporter(context, 'upload segments');
     this.#spoolFailures = new FailureReporter(context, 'spool changes');
   }
@@ -34,7 +34,7 @@ export class Uploader {
     return this.#spool.length;
   }
 
-  /** See `Spool.check`. */
+  /** See `SegmentSpool.check`. */
   checkSpool(): Promise<void> {
     return this.#spool.check();
   }

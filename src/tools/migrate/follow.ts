@@ -80,8 +80,8 @@ import {
   findSpool,
   newSpoolLocation,
   prepareSpoolDirectory,
+  ReplicationSpool,
   removeSpools,
-  Spool,
 } from './spool.js';
 
 const MAX_BATCH_CHANGES = 1000;
@@ -195,7 +195,7 @@ export class Follower {
   /** What this process has reported as not carried over. */
   readonly #omitted = new Set<string>();
   /** The spool that the links write to. */
-  #spool: Spool | null = null;
+  #spool: ReplicationSpool | null = null;
   #links: ReplicationLink[] = [];
   #phase: FollowStatus['phase'] = 'connecting';
   #copied = { keys: 0, bytes: 0 };
@@ -493,7 +493,7 @@ export class Follower {
     removeSpools({ obsoleteSpool: session.checkpoint.obsoleteSpool });
     const spool = findSpool(session.checkpoint.spool, spoolDirectory);
     await session.commit({ sourceAddress: this.#sourceAddress, ...(spool && { spool }) });
-    this.#spool = spool ? new Spool(spool, session.owner) : null;
+    this.#spool = spool ? new ReplicationSpool(spool, session.owner) : null;
   }
 
   /** After a failure, deletes what no importer can use, and undoes an import that has no data yet. */
@@ -597,12 +597,12 @@ export class Follower {
    * Records the new spool as obsolete before creating it, so that the next importer deletes it
    * after a crash. A later commit makes it the candidate or the current spool.
    */
-  async #createSpool(): Promise<Spool> {
+  async #createSpool(): Promise<ReplicationSpool> {
     const session = this.#session;
     const location = newSpoolLocation(this.#options.spoolDirectory);
     removeSpools({ obsoleteSpool: session.checkpoint.obsoleteSpool });
     await session.commit({ obsoleteSpool: location });
-    this.#spool = new Spool(location, session.owner);
+    this.#spool = new ReplicationSpool(location, session.owner);
     await this.#spool.syncNames();
     return this.#spool;
   }
@@ -610,7 +610,7 @@ export class Follower {
   /** Returns the update that makes the checkpoint refer to the spool of the links. */
   #spoolAdoption(): Partial<Checkpoint> {
     const { spool } = this.#session.checkpoint;
-    const { location } = this.#spool as Spool;
+    const { location } = this.#spool as ReplicationSpool;
     return spool?.path === location.path
       ? {}
       : { spool: location, obsoleteSpool: spool, candidate: undefined };
@@ -672,7 +672,7 @@ export class Follower {
       origin?.replicationId === commands.end.replicationId ? [origin] : [],
     );
     this.#checkHistory(session, origins);
-    const spool = this.#spool as Spool;
+    const spool = this.#spool as ReplicationSpool;
     await spool.syncNames();
     const masters = links.map(({ position, isRedis6, isValkey, keepsEmptyDocuments, server }) => ({
       ...position,
@@ -692,7 +692,7 @@ export class Follower {
     const { candidate } = this.#session.checkpoint;
     const location = findSpool(candidate?.spool, this.#options.spoolDirectory);
     if (!candidate || !location) return;
-    this.#spool = new Spool(location, this.#session.owner);
+    this.#spool = new ReplicationSpool(location, this.#session.owner);
     await this.#checkSnapshots(candidate, signal);
   }
 
@@ -749,7 +749,7 @@ export class Follower {
     signal: AbortSignal,
   ) {
     const { sourceDatabase: database, targetDatabase } = this.#session.checkpoint;
-    const path = (this.#spool as Spool).path(index, 'rdb');
+    const path = (this.#spool as ReplicationSpool).path(index, 'rdb');
     const file = new SeekableFile(path);
     try {
       await verifyRdb(file, path, () => signal.throwIfAborted());
@@ -766,7 +766,7 @@ export class Follower {
   /** Replaces rkv's keys by the spool's snapshots, unless that has been done. */
   async #loadSnapshots(signal: AbortSignal): Promise<void> {
     const session = this.#session;
-    const spool = this.#spool as Spool;
+    const spool = this.#spool as ReplicationSpool;
     while (session.checkpoint.phase === 'loading') {
       this.#phase = 'copying';
       this.#copied = { keys: 0, bytes: 0 };
@@ -794,7 +794,7 @@ export class Follower {
   async #loadSnapshot(index: number, signal: AbortSignal): Promise<number> {
     const { id, checkpoint } = this.#session;
     const database = checkpoint.targetDatabase ?? undefined;
-    const journal = (this.#spool as Spool).path(index, 'skipped');
+    const journal = (this.#spool as ReplicationSpool).path(index, 'skipped');
     rmSync(journal, { force: true });
     const skipped = new SkippedKeys(journal, 0, this.#options.onSkipped);
     const onUnsupported = (error: RkvError, key?: KeyName): void => {
@@ -832,7 +832,7 @@ export class Follower {
    */
   async #follow(receiving: AbortController | null, signal: AbortSignal): Promise<void> {
     const start = this.#session.checkpoint;
-    const spool = this.#spool as Spool;
+    const spool = this.#spool as ReplicationSpool;
     const skipped = start.masters.map(
       ({ offset }, i) => new SkippedKeys(spool.path(i, 'skipped'), offset, this.#options.onSkipped),
     );

@@ -18,7 +18,7 @@ import {
   sourceError,
 } from './redis-source.js';
 import { SeekableFile } from './seekable-file.js';
-import type { Spool, SpooledStream } from './spool.js';
+import type { ReplicationSpool, SpooledStream } from './spool.js';
 
 /** Redis's default `repl-timeout`. A master pings every 10 s. */
 const SILENCE_TIMEOUT_MS = 60_000;
@@ -142,7 +142,7 @@ export async function* readBacklog(master: RedisMaster, start: Position) {
 }
 
 interface LinkOptions {
-  readonly spool: Spool;
+  readonly spool: ReplicationSpool;
   /** The master's number in the spool. */
   readonly index: number;
   readonly slots: string;

@@ -61,7 +61,7 @@ export function removeSpools({ spool, obsoleteSpool, candidate }: Partial<Checkp
       );
 }
 
-export class Spool {
+export class ReplicationSpool {
   readonly location: SpoolLocation;
   readonly #directory: string;
 

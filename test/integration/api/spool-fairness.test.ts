@@ -1,6 +1,6 @@
 /** Unread replies must not take the room of other clients' replies. */
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { Spool } from '../../../src/redis/spool.js';
+import { ReplySpool } from '../../../src/redis/spool.js';
 import { nodeDiskSpaceFs } from '../../../src/storage/disk-space.js';
 import { RespClient } from '../../redis/support/resp-client.js';
 import { useNode } from './support.js';
@@ -32,7 +32,10 @@ it("serves a large read while another user's unread replies fill the spool", asy
   await admin.call('SET', 'k', Buffer.alloc(MIB, 'v'));
   const mget = ['MGET', ...Array<string>(32).fill('k')];
 
-  const [reads, closes] = [vi.spyOn(Spool.prototype, 'read'), vi.spyOn(Spool.prototype, 'close')];
+  const [reads, closes] = [
+    vi.spyOn(ReplySpool.prototype, 'read'),
+    vi.spyOn(ReplySpool.prototype, 'close'),
+  ];
   const sentOrRefused = () => new Set([...reads.mock.contexts, ...closes.mock.contexts]).size;
   for (let count = 1; count <= 6; count++) {
     const reader = await open('reader');

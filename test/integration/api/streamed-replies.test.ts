@@ -1,6 +1,6 @@
 /** A streamed reply equals the reply that the same command has inside MULTI, which is not streamed. */
 import { afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { Spool } from '../../../src/redis/spool.js';
+import { ReplySpool } from '../../../src/redis/spool.js';
 import { type Plain, plain, RespClient } from '../../redis/support/resp-client.js';
 import { useNode } from './support.js';
 
@@ -51,7 +51,7 @@ it.each([
 ])('%s', async (line) => {
   const client = await open();
   const command = line.split(' ');
-  const reads = vi.spyOn(Spool.prototype, 'read');
+  const reads = vi.spyOn(ReplySpool.prototype, 'read');
   const format = (reply: Plain | undefined) =>
     JSON.stringify(command[0] === 'KEYS' ? (reply as Plain[]).toSorted() : reply);
   for (const protocol of [2, 3]) {
@@ -70,7 +70,7 @@ it.each([
 
 it('keeps messages out of the reply', async () => {
   const [client, publisher] = [await open(), await open()];
-  const reads = vi.spyOn(Spool.prototype, 'read');
+  const reads = vi.spyOn(ReplySpool.prototype, 'read');
   await client.pipeline([
     ['HELLO', 3],
     ['SUBSCRIBE', 'c'],
@@ -86,7 +86,10 @@ it('keeps messages out of the reply', async () => {
 
 it('frees the spool of a client that leaves, and runs its later writes', async () => {
   const [client, other] = [await open(), await open()];
-  const [reads, closes] = [vi.spyOn(Spool.prototype, 'read'), vi.spyOn(Spool.prototype, 'close')];
+  const [reads, closes] = [
+    vi.spyOn(ReplySpool.prototype, 'read'),
+    vi.spyOn(ReplySpool.prototype, 'close'),
+  ];
   client.socket.pause();
   client.send('GET bits\r\nSET after 1\r\n');
   await expect.poll(() => reads.mock.calls).toHaveLength(1);
@@ -97,7 +100,7 @@ it('frees the spool of a client that leaves, and runs its later writes', async (
 
 it('closes the connection if the spool fails after the first byte', async () => {
   const client = await open();
-  vi.spyOn(Spool.prototype, 'read').mockImplementation(async function* () {
+  vi.spyOn(ReplySpool.prototype, 'read').mockImplementation(async function* () {
     yield Buffer.from('$2000000\r\n'.padEnd(1_000_000));
     throw new Error('EIO');
   });

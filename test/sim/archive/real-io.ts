@@ -3,7 +3,7 @@ import type { Transform } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { createDeflate } from 'node:zlib';
 import { onTestFinished, vi } from 'vitest';
-import { Spool } from '../../../src/tools/archive/spool.js';
+import { SegmentSpool } from '../../../src/tools/archive/spool.js';
 import type { Cluster } from '../cluster.js';
 
 /** Lasts until the end of the test. */
@@ -28,7 +28,7 @@ export function waitForRealIo(cluster: Cluster): void {
     onTestFinished(() => spy.mockRestore());
   }
   for (const method of ['check', 'push', 'peek', 'shift'] as const)
-    track(Spool.prototype, method, (_, result) => result);
+    track(SegmentSpool.prototype, method, (_, result) => result);
   // `deflate` and `inflate` each end a stream, and the two classes share a parent.
   const zlib: Transform = Object.getPrototypeOf(Object.getPrototypeOf(createDeflate().destroy()));
   track(zlib, 'end', (stream) => new Promise((resolve) => stream.once('close', resolve)));

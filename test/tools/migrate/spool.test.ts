@@ -1,13 +1,17 @@
 import { existsSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { newSpoolLocation, removeSpools, Spool } from '../../../src/tools/migrate/spool.js';
+import {
+  newSpoolLocation,
+  ReplicationSpool,
+  removeSpools,
+} from '../../../src/tools/migrate/spool.js';
 import { temporaryDirectory } from './support.js';
 
 function setUp() {
   const location = newSpoolLocation(temporaryDirectory());
   const takeOver = (owner: string, offset: number) => {
-    const stream = new Spool(location, owner).openStream(0, {
+    const stream = new ReplicationSpool(location, owner).openStream(0, {
       slots: '',
       replicationId: 'x',
       offset,
