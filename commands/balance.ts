@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Args, Flags } from '@oclif/core';
-import { RkvError } from '../src/api/errors.js';
 import { ClientCommand } from '../src/cli/client-command.js';
 import { requireSuccess } from '../src/cli/job-command.js';
 import { balanceTable, leadershipTable } from '../src/cli/job-view.js';
 import type { Client } from '../src/client/client.js';
+import { RkvError } from '../src/common/errors.js';
 
 const POLL_MS = 250;
 /** Leadership never transfers to a lagging replica, so the wait needs a limit. */

@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
-import { RkvError } from '../src/api/errors.js';
 import { MAX_USER_DATABASE } from '../src/api/limits.js';
 import { unwrapReply } from '../src/api/reply.js';
 import type { Command } from '../src/api/request.js';
 import { DataCommand } from '../src/cli/data-command.js';
 import { replyJson, replyRaw, replyText } from '../src/cli/reply-view.js';
+import { RkvError } from '../src/common/errors.js';
 import { nearestName } from '../src/config/suggest.js';
 import { type CommandSpec, fitsArity, isWrite, keyIndexes } from '../src/kv/commands/spec.js';
 import { COMMAND_TABLE, findSpec, normalizeCommand } from '../src/kv/commands/table.js';

@@ -1,10 +1,10 @@
 import { Args } from '@oclif/core';
-import { RkvError } from '../src/api/errors.js';
 import { notFoundJson, valueJson } from '../src/api/kv-json.js';
 import { printable } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
 import type { Client } from '../src/client/client.js';
 import type { Value } from '../src/client/types.js';
+import { RkvError } from '../src/common/errors.js';
 
 /** A reply of PEXPIRETIME. */
 const KEY_IS_GONE = -2;

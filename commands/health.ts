@@ -1,4 +1,3 @@
-import { RkvError } from '../src/api/errors.js';
 import { type ClusterStatus, laggingNodes } from '../src/api/status.js';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import {
@@ -11,6 +10,7 @@ import {
 } from '../src/cli/status-view.js';
 import type { Client } from '../src/client/client.js';
 import { sleep, systemClock } from '../src/common/clock.js';
+import { RkvError } from '../src/common/errors.js';
 
 const POLL_MS = 250;
 

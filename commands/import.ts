@@ -1,5 +1,4 @@
 import { Args } from '@oclif/core';
-import type { RkvError } from '../src/api/errors.js';
 import { exitOnSignal } from '../src/cli/exit.js';
 import {
   databaseFlag,
@@ -8,6 +7,7 @@ import {
   sourceFlags,
 } from '../src/cli/import-command.js';
 import { count, printAboveProgress, withTransferProgress } from '../src/cli/transfer.js';
+import type { RkvError } from '../src/common/errors.js';
 import { describeOmission } from '../src/tools/migrate/omissions.js';
 import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js';
 

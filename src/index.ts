@@ -27,12 +27,6 @@ export type {
   SlowlogList,
   SlowlogQuery,
 } from './api/diagnostics.js';
-export {
-  type ErrorCode,
-  type ErrorDetails,
-  type ErrorKind,
-  RkvError,
-} from './api/errors.js';
 export type { JobRequest, JobStatus } from './api/jobs.js';
 export type { AggregateReply, ErrorReply, ProtocolReply, Reply, TaggedReply } from './api/reply.js';
 export type { Command, ReadMode } from './api/request.js';
@@ -68,6 +62,12 @@ export type {
   TransactionScanOptions,
 } from './client/transaction.js';
 export type * from './client/types.js';
+export {
+  type ErrorCode,
+  type ErrorDetails,
+  type ErrorKind,
+  RkvError,
+} from './common/errors.js';
 export type { ServerOptions } from './config/options.js';
 export { type EmbeddedOptions, startNode } from './embedded.js';
 export type { RunningNode } from './node/types.js';

@@ -1,7 +1,7 @@
 /** `rkv/testing`: real, disposable clusters for your own tests. */
 import { fileURLToPath } from 'node:url';
-import { RkvError } from './api/errors.js';
 import type { TlsOptions } from './client/types.js';
+import { RkvError } from './common/errors.js';
 import { PACKAGE_ROOT } from './config/release.js';
 import { callSupervisor } from './launcher/operations.js';
 import { startTemporaryCluster } from './launcher/temporary-cluster.js';

@@ -1,13 +1,13 @@
 import { tmpdir } from 'node:os';
 import { Args, Flags } from '@oclif/core';
 import { DEFAULT_MARK_INTERVAL_MS } from '../../src/api/archive.js';
-import { RkvError } from '../../src/api/errors.js';
 import { retryFor } from '../../src/api/retry.js';
 import { ClientCommand, durationFlag } from '../../src/cli/client-command.js';
 import { runUntilSignal } from '../../src/cli/exit.js';
 import { transferTimeoutFlag } from '../../src/cli/transfer.js';
 import type { AdminClient } from '../../src/client/admin.js';
 import { systemClock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import { GIB, parseBytes } from '../../src/config/units.js';
 import type { ArchiverEvent } from '../../src/tools/archive/events.js';
 import { describePoint } from '../../src/tools/archive/point-id.js';

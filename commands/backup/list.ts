@@ -1,11 +1,11 @@
 import { Args, Flags } from '@oclif/core';
-import { ERRORS } from '../../src/api/errors.js';
 import { MAX_USER_DATABASE } from '../../src/api/limits.js';
 import { listingSummary, listingText } from '../../src/cli/archive-listing-view.js';
 import { BaseCommand } from '../../src/cli/base-command.js';
 import { parseBytesArg } from '../../src/cli/bytes.js';
 import { CLEAR_LINE, drawStatusLine } from '../../src/cli/output.js';
 import { toByteKey } from '../../src/common/bytes.js';
+import { ERRORS } from '../../src/common/errors.js';
 import type { Archive } from '../../src/tools/archive/archive.js';
 import type { HistoryQuery } from '../../src/tools/archive/key-history.js';
 

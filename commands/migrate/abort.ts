@@ -1,6 +1,6 @@
-import { RkvError } from '../../src/api/errors.js';
 import { exitOnSignal } from '../../src/cli/exit.js';
 import { ImportCommand, sourceFlags } from '../../src/cli/import-command.js';
+import { RkvError } from '../../src/common/errors.js';
 
 export default class MigrateAbort extends ImportCommand<typeof MigrateAbort> {
   static override summary = 'Give up a migration, and delete what it copied';

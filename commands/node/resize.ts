@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core';
-import type { RkvError } from '../../src/api/errors.js';
 import { drainSurplusNodes, releaseSurplusNodes, resizeCommand } from '../../src/api/resize.js';
 import { isTransient, retryFor } from '../../src/api/retry.js';
 import { durationFlag, idArg } from '../../src/cli/client-command.js';
 import { JobCommand } from '../../src/cli/job-command.js';
 import type { Client } from '../../src/client/client.js';
+import type { RkvError } from '../../src/common/errors.js';
 
 const RETRY_MS = 500;
 /** Shorter waits, as for an election, need no explanation. */

@@ -1,6 +1,6 @@
-import { RkvError } from '../../src/api/errors.js';
 import { ClientCommand } from '../../src/cli/client-command.js';
 import { userArgs } from '../../src/cli/users.js';
+import { RkvError } from '../../src/common/errors.js';
 
 export default class UserRemove extends ClientCommand<typeof UserRemove> {
   static override summary = 'Delete a user and close its connections';

@@ -1,4 +1,4 @@
-import { ERRORS } from '../../src/api/errors.js';
+import { ERRORS } from '../../src/common/errors.js';
 import { inlineCode, markdownTable } from '../lib/markdown.js';
 
 /** Returns the Markdown blocks of docs/reference/errors.md. */

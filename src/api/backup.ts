@@ -1,5 +1,5 @@
 /** Types of the backup and restore API. See docs/internals/backup.md. */
-import { RkvError } from './errors.js';
+import { RkvError } from '../common/errors.js';
 import type { UserRecord } from './users.js';
 
 /** Describes the state that a backup captured. */

@@ -1,5 +1,5 @@
 /** Balancer types exposed by the admin APIs. */
-import { RkvError } from './errors.js';
+import { RkvError } from '../common/errors.js';
 
 /**
  * One balancer action on `shard`. `from` and `to` are node IDs; `why` is a human-readable reason.

@@ -1,7 +1,7 @@
 /** Conditional transactions as the typed APIs describe them, and their encoding as RKV.TXN. */
 import { types } from 'node:util';
 import { copyBytes, EMPTY_BYTES } from '../common/bytes.js';
-import { RkvError } from './errors.js';
+import { RkvError } from '../common/errors.js';
 import { keyRange } from './key-range.js';
 import { bytesField, decodeBytesField, notFoundJson, valueJson } from './kv-json.js';
 import { MAX_TXN_ITEMS } from './limits.js';

@@ -4,7 +4,7 @@
  * worst case, so each compiled pattern has a step budget shared by all its inputs.
  */
 import { EMPTY_BYTES, toByteKey } from '../common/bytes.js';
-import { RkvError } from './errors.js';
+import { RkvError } from '../common/errors.js';
 import { MAX_KEY_BYTES } from './limits.js';
 
 /** A literal byte, `STAR`, `ANY`, or a character class as a bitmap of 256 bits. */

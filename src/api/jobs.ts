@@ -1,7 +1,7 @@
 /** Job types exposed by the admin APIs, and their validation. The field names are public API. */
 
+import { RkvError } from '../common/errors.js';
 import { BUCKETS } from '../shard/slot.js';
-import { RkvError } from './errors.js';
 
 /**
  * A long-running cluster operation to start. Shards and nodes are given by ID. `move` relocates one

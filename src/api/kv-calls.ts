@@ -3,7 +3,7 @@
  * the HTTP and gRPC servers all use this mapping.
  */
 import { EMPTY_BYTES } from '../common/bytes.js';
-import { RkvError } from './errors.js';
+import { RkvError } from '../common/errors.js';
 import type { ItemReply, ScanReply, WriteReply } from './reply.js';
 
 /** Returns the bytes to put in a result: a view of the reply, or a copy that does not pin it. */

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../common/bytes.js';
-import { RkvError } from './errors.js';
+import { RkvError } from '../common/errors.js';
 import type { WatchMessage } from './watch.js';
 
 export interface StoredValue {

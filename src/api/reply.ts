@@ -1,6 +1,6 @@
 /** Command replies. They follow the RESP3 data model, and every API is built on them. */
 import { fromByteKey } from '../common/bytes.js';
-import { ERRORS, type ErrorCode, RkvError } from './errors.js';
+import { ERRORS, type ErrorCode, RkvError } from '../common/errors.js';
 
 /**
  * The result of a command. The common shapes are plain values, so they need no allocation:

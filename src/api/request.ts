@@ -1,8 +1,8 @@
 /** Commands as clients send them, with their request IDs and read modes. See also kv/request.ts. */
 
+import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/time.js';
 import type { BucketRange } from '../shard/descriptor.js';
-import { RkvError } from './errors.js';
 import { MAX_REQUEST_BYTES } from './limits.js';
 
 /** A command from the command table, with its arguments. */

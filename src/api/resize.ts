@@ -2,8 +2,9 @@
  * Shrinks a cluster whose nodes have ordinals (ADR 43), for `rkv node resize` and its HTTP route.
  * Both steps are idempotent, so they can be repeated if their outcome is unknown.
  */
+
+import { RkvError, toRkvError } from '../common/errors.js';
 import { effectiveReplicationFactor, MAX_META_VOTERS } from '../shard/bootstrap.js';
-import { RkvError, toRkvError } from './errors.js';
 import type { JobRequest, JobStatus } from './jobs.js';
 import { type ClusterStatus, groupName, type NodeStatus, type ShardStatus } from './status.js';
 

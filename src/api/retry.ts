@@ -1,6 +1,6 @@
 /** Retries by error code, in real time. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type RkvError, toRkvError } from './errors.js';
+import { type RkvError, toRkvError } from '../common/errors.js';
 
 /** Whether an idempotent call is worth repeating. */
 export const isTransient = ({ retryable, code }: RkvError): boolean =>

@@ -1,6 +1,6 @@
 /** TLS settings and error reporting shared by nodes, clients and the CLI. Does not load node:tls. */
 import { readFile } from 'node:fs/promises';
-import { RkvError } from './errors.js';
+import { RkvError } from '../common/errors.js';
 
 export const MIN_TLS_VERSION = 'TLSv1.2';
 

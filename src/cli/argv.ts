@@ -1,6 +1,6 @@
 /** Accepts the argument orders and flag forms that users know from kubectl and etcdctl. */
 import type { Interfaces } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 
 // The flags of `DataCommand.baseFlags`. They are listed here to keep that module out of every
 // command's startup; a test compares the two.

@@ -4,7 +4,7 @@
  * startup time.
  */
 import { Command, Flags, type Interfaces } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { normalizeBooleanFlags } from './argv.js';
 import { OUTPUT_FORMATS, type OutputFormat, render, type Views, writeStdout } from './output.js';
 import { reportError, wantsJson } from './report-error.js';

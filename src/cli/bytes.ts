@@ -3,8 +3,8 @@
  * input (`--hex`) and base64 in JSON output.
  */
 
-import { RkvError } from '../api/errors.js';
 import { asBuffer } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 
 /** Decodes a command-line argument as UTF-8 or hex. Throws `USAGE` if it is malformed. */
 export function parseBytesArg(arg: string, hex: boolean, label: string): Buffer {

@@ -3,10 +3,10 @@
  * `withClient`, to keep startup fast.
  */
 import { Args, type Command, Flags, type Interfaces } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
 import { readPem } from '../api/tls.js';
 import type { Client } from '../client/client.js';
 import type { ConnectOptions, TlsOptions } from '../client/types.js';
+import { RkvError } from '../common/errors.js';
 import { readPasswordFile } from '../config/password-file.js';
 import { parseDurationFlag } from '../config/units.js';
 import {

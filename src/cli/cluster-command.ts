@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { Args, type Command, Flags } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { fetchStatus } from '../launcher/endpoints.js';
 import { DEFAULT_CLUSTER, rkvHome, validateClusterName } from '../launcher/home.js';
 import type { ClusterRef } from '../launcher/operations.js';

@@ -1,8 +1,8 @@
 /** The base class of the `rkv config` commands. */
 
 import type { Command } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
 import type { SettingList } from '../api/status.js';
+import { RkvError } from '../common/errors.js';
 import { OPTION_NAMES, optionSpec } from '../config/specs.js';
 import { ClientCommand } from './client-command.js';
 import { table } from './table.js';

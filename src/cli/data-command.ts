@@ -1,9 +1,9 @@
 /** Base class of the key-value commands: argument decoding, read modes and values from stdin. */
 
 import { type Command, Flags, type Interfaces } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
 import { MAX_VALUE_BYTES } from '../api/limits.js';
 import type { ConnectOptions } from '../client/types.js';
+import { RkvError } from '../common/errors.js';
 import { statStdio } from '../common/stdio.js';
 import { parseBytesArg } from './bytes.js';
 import { ClientCommand, durationFlag } from './client-command.js';

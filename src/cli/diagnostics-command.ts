@@ -1,7 +1,7 @@
 /** What `rkv slowlog` and `rkv client` share: filters, and the report of a partial result. */
 import { type Command, Flags, type Interfaces } from '@oclif/core';
 import { CLIENT_TYPES, type ClientFilter, type Coverage } from '../api/diagnostics.js';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { ClientCommand, durationFlag } from './client-command.js';
 
 export const filterFlags = {

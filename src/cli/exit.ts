@@ -4,7 +4,7 @@
  */
 import { writeSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { onSignals, signalExitCode } from '../common/process.js';
 import { statStdio } from '../common/stdio.js';
 import { reportError } from './report-error.js';

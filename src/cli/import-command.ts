@@ -1,9 +1,9 @@
 /** What `rkv import` and the `rkv migrate` commands share: the source server and skipped keys. */
 import { readFile } from 'node:fs/promises';
 import { type Command, Flags, type Interfaces } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import { readPem } from '../api/tls.js';
+import { RkvError } from '../common/errors.js';
 import type { RedisOptions } from '../tools/migrate/redis-source.js';
 import { ClientCommand, durationFlag } from './client-command.js';
 import { printAboveProgress, transferTimeoutFlag } from './transfer.js';

@@ -4,10 +4,10 @@
  */
 
 import { type Command, Flags } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
 import { isFinished, type JobRequest, type JobStatus } from '../api/jobs.js';
 import { retryFor } from '../api/retry.js';
 import type { Client } from '../client/client.js';
+import { RkvError } from '../common/errors.js';
 import { ClientCommand } from './client-command.js';
 import { exitOnSignal } from './exit.js';
 import { jobsTable, progressLine } from './job-view.js';

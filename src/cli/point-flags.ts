@@ -1,6 +1,6 @@
 /** The flags of the restore commands that apply only to an archive. */
 import { Flags } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { PointTarget } from '../tools/archive/find-point.js';
 import { parsePointId } from '../tools/archive/point-id.js';
 

@@ -1,7 +1,7 @@
 /** Helpers shared by `recover plan` and `recover apply`. */
 
-import { ERRORS, RkvError } from '../api/errors.js';
 import { groupName } from '../api/status.js';
+import { ERRORS, RkvError } from '../common/errors.js';
 import { fetchStatus } from '../launcher/endpoints.js';
 import type { InDoubtTransaction, ListedKey } from '../tools/recover/in-doubt.js';
 import type { PlannedShard, RecoveryPlan } from '../tools/recover/plan.js';

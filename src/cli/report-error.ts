@@ -1,6 +1,6 @@
 /** Reports CLI errors: one line on stderr (a JSON object with `-o json`) and an exit code. */
 
-import { type ErrorCode, RkvError, toRkvError } from '../api/errors.js';
+import { type ErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import { nearestName } from '../config/suggest.js';
 import { oneLine } from './bytes.js';
 

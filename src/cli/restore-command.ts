@@ -2,8 +2,8 @@
 import { tmpdir } from 'node:os';
 import { Args, type Command, Flags, type Interfaces } from '@oclif/core';
 import { isUnfinished, restoreInProgress } from '../api/backup.js';
-import { RkvError } from '../api/errors.js';
 import type { Client } from '../client/client.js';
+import { RkvError } from '../common/errors.js';
 import type { BackupFile } from '../tools/backup/backup.js';
 import type { IndexedBackup, KeySelection } from '../tools/backup/indexed-backup.js';
 import type { LibraryPolicy, LibraryRestore } from '../tools/backup/libraries.js';

@@ -1,5 +1,5 @@
 /** Parses slot arguments. Shards start at bucket boundaries, which are multiples of 64. */
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../shard/slot.js';
 
 export const isBucketBoundary = (slot: number): boolean => slot % SLOTS_PER_BUCKET === 0;

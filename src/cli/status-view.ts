@@ -1,7 +1,6 @@
 /** Formats cluster status: node and shard tables and a one-line health summary. */
 
 import { IMPORT_BACKUP_ID } from '../api/backup.js';
-import { ERRORS, toRkvError } from '../api/errors.js';
 import type {
   Addresses,
   ClusterStatus,
@@ -11,6 +10,7 @@ import type {
   ShardStatus,
 } from '../api/status.js';
 import { describeApplyFailure, FINDING_SEVERITY, hasReport, isCritical } from '../api/status.js';
+import { ERRORS, toRkvError } from '../common/errors.js';
 import { oneLine } from './bytes.js';
 import { type Cell, table, tableOf } from './table.js';
 

@@ -1,7 +1,7 @@
 /** What the commands that move a whole data set share: import, export and backup. */
 
 import { Flags } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { BackupFile } from '../tools/backup/backup.js';
 import { durationFlag } from './client-command.js';
 import { CLEAR_LINE, drawStatusLine } from './output.js';

@@ -1,8 +1,8 @@
 /** Flags and output shared by the `rkv user` commands. */
 import { text } from 'node:stream/consumers';
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import { RkvError } from '../api/errors.js';
 import type { Grants, User } from '../api/users.js';
+import { RkvError } from '../common/errors.js';
 import { parsePassword, readPasswordFile } from '../config/password-file.js';
 import { canPrompt, prompt } from './prompt.js';
 import { table } from './table.js';

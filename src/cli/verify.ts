@@ -2,8 +2,8 @@
 
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { RkvError } from '../api/errors.js';
 import { systemClock } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import {
   formatHistoryLine,
   HistoryError,

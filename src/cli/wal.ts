@@ -1,8 +1,8 @@
 /** Helpers shared by the `wal` commands. */
 import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import { readIdentity } from '../cluster/membership/data-dir.js';
+import { RkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
 import { containsWal } from '../tools/wal.js';
 

@@ -17,7 +17,6 @@ import type {
   SlowlogList,
   SlowlogQuery,
 } from '../api/diagnostics.js';
-import { RkvError } from '../api/errors.js';
 import { type JobRequest, type JobStatus, parseStartJobRequest } from '../api/jobs.js';
 import type {
   ClusterStatus,
@@ -27,6 +26,7 @@ import type {
   SettingList,
 } from '../api/status.js';
 import type { User, UserChange, UserRecord } from '../api/users.js';
+import { RkvError } from '../common/errors.js';
 import { ADMIN_METHODS, type UnaryMethod } from '../rpc/codec/client/admin.js';
 import { passThrough } from '../rpc/codec/wire.js';
 import { openChannel, reportedError } from './connection.js';

@@ -2,7 +2,6 @@
 
 import { setMaxListeners } from 'node:events';
 import { encodeConditionalTxn, type TxnRequest, type TxnResult } from '../api/conditional-txn.js';
-import { RkvError } from '../api/errors.js';
 import {
   countCall,
   getCall,
@@ -21,6 +20,7 @@ import { type Command, LINEARIZABLE, withIdempotencyKey } from '../api/request.j
 import type { Topology } from '../api/status.js';
 import type { WatchFlushEvent } from '../api/watch.js';
 import { copyBytes } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../shard/slot.js';
 import { AdminClient } from './admin.js';

@@ -1,5 +1,5 @@
-import { RkvError } from '../api/errors.js';
 import { findTlsError } from '../api/tls.js';
+import { RkvError } from '../common/errors.js';
 import { Client } from './client.js';
 import { Dispatcher } from './dispatcher.js';
 import type { ConnectOptions } from './types.js';

@@ -12,11 +12,11 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import type { RkvError } from '../api/errors.js';
 import type { Topology } from '../api/status.js';
 import { findTlsError } from '../api/tls.js';
 import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
 import type { Clock, Timer } from '../common/clock.js';
+import type { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/time.js';
 import { ERROR_TRAILER, KV_SESSION_PATH } from '../rpc/codec/client/admin.js';
 import { decodeError } from '../rpc/codec/client/error.js';

@@ -6,12 +6,12 @@
  */
 
 import type { Interceptor } from '@grpc/grpc-js';
-import { RkvError } from '../api/errors.js';
 import { SESSION_WINDOW_MS, timeoutForSize } from '../api/limits.js';
 import { type Command, LEASE, type ReadMode, requestBytes } from '../api/request.js';
 import type { Topology } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep, systemClock, type Timer } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { systemRandom } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';

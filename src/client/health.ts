@@ -1,5 +1,5 @@
 /** The standard gRPC health check, which needs no credentials. */
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { passThrough } from '../rpc/codec/wire.js';
 import { openChannel } from './connection.js';
 import { resolveTls } from './security.js';

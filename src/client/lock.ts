@@ -10,9 +10,9 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { TxnOperationResult, TxnRequest, TxnResult } from '../api/conditional-txn.js';
-import { RkvError, toRkvError } from '../api/errors.js';
 import { linkSignals } from '../common/abort.js';
 import { type Clock, sleep, type Timer } from '../common/clock.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import type { CallOptions, WatchEvent, WatchOptions, WriteResult } from './types.js';
 
 export const DEFAULT_LOCK_TTL_MS = 10_000;

@@ -3,8 +3,8 @@
  * encoded without an intermediate copy.
  */
 
-import { RkvError } from '../api/errors.js';
 import { type Command, type ReadMode, requestBytes } from '../api/request.js';
+import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/time.js';
 import type { WireRequest } from '../rpc/codec/client/request.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';

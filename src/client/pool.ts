@@ -1,6 +1,7 @@
 /** Holds at most one connection per node, opened on demand and redialed with backoff. */
-import { RkvError } from '../api/errors.js';
+
 import { Backoff } from '../common/backoff.js';
+import { RkvError } from '../common/errors.js';
 import { systemRandom } from '../common/prng.js';
 import { Connection, type ConnectionOwner } from './connection.js';
 import type { PendingRequest } from './pending-request.js';

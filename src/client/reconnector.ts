@@ -2,9 +2,10 @@
  * Keeps an idle client connected, and reports outages. Nodes push the topology over the data
  * connections, so a client without one would not learn of the nodes that replace those it knows.
  */
-import type { RkvError } from '../api/errors.js';
+
 import { Backoff } from '../common/backoff.js';
 import type { Clock, Timer } from '../common/clock.js';
+import type { RkvError } from '../common/errors.js';
 import { systemRandom } from '../common/prng.js';
 import type { ConnectionPool } from './pool.js';
 import type { RoutingTable } from './routing-table.js';

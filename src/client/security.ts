@@ -2,9 +2,9 @@
 import { X509Certificate } from 'node:crypto';
 import { checkServerIdentity, createSecureContext, type PeerCertificate } from 'node:tls';
 import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
-import { RkvError } from '../api/errors.js';
 import { MIN_TLS_VERSION } from '../api/tls.js';
 import { ADMIN_USER } from '../api/users.js';
+import { RkvError } from '../common/errors.js';
 import type { TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { ConnectOptions } from './types.js';
 

@@ -14,11 +14,11 @@ import {
   type TxnRequest,
   type TxnResult,
 } from '../api/conditional-txn.js';
-import { RkvError } from '../api/errors.js';
 import { keyRange } from '../api/key-range.js';
 import { LINEARIZABLE } from '../api/request.js';
 import { Backoff } from '../common/backoff.js';
 import { type ByteKey, copyBytes, fromByteKey, toByteKey } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 import { systemRandom } from '../common/prng.js';
 import { type Lock, lockLost } from './lock.js';
 import type { Bytes, CallOptions, KeyValue, Page, ScanOptions, Value } from './types.js';

@@ -1,9 +1,9 @@
 /** Option and result types of the client API. */
 
-import type { RkvError } from '../api/errors.js';
 import type { ReadMode } from '../api/request.js';
 import type { WatchFlushEvent, WatchKeyEvent, WatchMarker } from '../api/watch.js';
 import type { Clock } from '../common/clock.js';
+import type { RkvError } from '../common/errors.js';
 
 /** A key or value. Strings are encoded as UTF-8; results are always Buffers. */
 export type Bytes = string | Uint8Array;

@@ -4,11 +4,11 @@
  */
 
 import { types } from 'node:util';
-import { RkvError } from '../api/errors.js';
 import { type ScanParameters, token } from '../api/kv-calls.js';
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import { type Command, checkRequestSize, type ReadMode, requestBytes } from '../api/request.js';
 import { copyBytes } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 import type { Bytes, CallArgument, ScanOptions } from './types.js';
 
 const MAX_UINT32 = 0xffff_ffff;

@@ -1,12 +1,12 @@
 /** Runs watches, and resumes them on another node when theirs fails or goes silent. */
 
 import { type Client as GrpcClient, type ServiceError, status } from '@grpc/grpc-js';
-import { RkvError, toRkvError, withResumeToken } from '../api/errors.js';
 import { STREAMS_PER_CONNECTION } from '../api/limits.js';
 import { WATCH_PROGRESS_INTERVAL_MS, type WatchRequest } from '../api/watch.js';
 import { linkSignals } from '../common/abort.js';
 import { Backoff } from '../common/backoff.js';
 import { sleep } from '../common/clock.js';
+import { RkvError, toRkvError, withResumeToken } from '../common/errors.js';
 import { systemRandom } from '../common/prng.js';
 import { WATCH_METHOD } from '../rpc/codec/client/watch.js';
 import { describeConnectionError, openChannel, reportedError } from './connection.js';

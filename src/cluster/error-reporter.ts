@@ -1,7 +1,8 @@
 /** Reports the errors of work that has no client to fail, such as peer calls and periodic tasks. */
-import { RkvError } from '../api/errors.js';
+
 import { AssertionError } from '../common/assert.js';
 import type { Clock } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import { RateLimitedLog } from '../common/logging/rate-limited-log.js';
 

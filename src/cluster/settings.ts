@@ -1,6 +1,7 @@
 /** Cluster settings: values of dynamic options that the metadata group replicates. See ADR 45. */
-import { RkvError } from '../api/errors.js';
+
 import type { Setting, SettingChange, SettingList } from '../api/status.js';
+import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { LiveOptions, SettingValues } from '../config/live-options.js';
 import type { ClusterContext } from './context.js';

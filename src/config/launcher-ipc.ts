@@ -4,8 +4,8 @@
  * launcher has exited.
  */
 
-import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
+import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import { isDiskError } from '../common/volume.js';
 
 export type ChildReport =

@@ -1,6 +1,7 @@
 /** The options of a running node: its own configuration, overridden by the cluster settings. */
-import { RkvError } from '../api/errors.js';
+
 import type { Setting } from '../api/status.js';
+import { RkvError } from '../common/errors.js';
 import type { LoadedOptions } from './load.js';
 import type { Options } from './options.js';
 import { parseOption } from './parse.js';

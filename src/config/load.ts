@@ -5,8 +5,8 @@
 
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import { parseAddress, splitAddress } from '../common/address.js';
+import { RkvError } from '../common/errors.js';
 import { envVarName, flagName, LISTENERS, OFF, type OptionValue } from './option-spec.js';
 import { defaultOptions, deriveLimits, type Options } from './options.js';
 import { parseOption } from './parse.js';

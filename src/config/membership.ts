@@ -1,6 +1,6 @@
 /** Parses the membership settings of `serve`: bootstrap nodes, join addresses and labels. */
 
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
 import { isAddress } from './parse.js';
 import { isList, isMap, type YamlNode } from './yaml.js';

@@ -1,5 +1,5 @@
 /** Finds a node's memory limit, and divides it between a fixed reserve, the caches and requests. */
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { Options } from './options.js';
 import { MIB } from './units.js';
 

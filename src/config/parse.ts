@@ -1,8 +1,8 @@
 /** Parses one option's value, and checks it against the option's spec. */
 
-import { RkvError } from '../api/errors.js';
 import { parseEventFlags } from '../api/keyspace-events.js';
 import { parseAddress } from '../common/address.js';
+import { RkvError } from '../common/errors.js';
 import { type IntSpec, OFF, type OptionValue } from './option-spec.js';
 import { type OptionName, optionSpec } from './specs.js';
 import { formatByteSize, parseBytes, parseMs } from './units.js';

@@ -1,7 +1,7 @@
 /** Passwords come from files, because process arguments are visible to other local users. */
 import { readFile } from 'node:fs/promises';
-import { RkvError } from '../api/errors.js';
 import { MAX_PASSWORD_BYTES } from '../api/users.js';
+import { RkvError } from '../common/errors.js';
 
 /** Drops one trailing newline. Throws `USAGE`, naming `source`, if the length is invalid. */
 export function parsePassword(text: string, source: string): string {

@@ -1,5 +1,5 @@
 /** Parses and formats sizes (64MiB, 4 MB, 512) and durations (200ms, 10s, 5m). */
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 
 export const KIB = 1024;
 export const MIB = 1024 * KIB;

@@ -2,8 +2,8 @@
  * Validates options against each other, and the addresses that a node listens on and advertises.
  */
 
-import { RkvError } from '../api/errors.js';
 import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
+import { RkvError } from '../common/errors.js';
 import { minMemoryBytes } from './memory.js';
 import { flagName, LISTENERS, OFF } from './option-spec.js';
 import type { Options } from './options.js';

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { Node as YamlAst } from 'yaml';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { OptionValue } from './option-spec.js';
 import { didYouMean } from './suggest.js';
 

@@ -7,9 +7,10 @@
  *
  * @see docs/internals/transactions.md, backup.md and watch.md
  */
-import type { ErrorCode } from '../api/errors.js';
+
 import type { Result, ScanReply, WalkReply } from '../api/reply.js';
 import type { RequestId } from '../api/request.js';
+import type { ErrorCode } from '../common/errors.js';
 import type { EpochMs } from '../common/time.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import type { Revision } from '../shard/ids.js';

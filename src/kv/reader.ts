@@ -3,8 +3,8 @@
  * index. Returns synchronously unless data must be loaded in the background.
  */
 
-import { RkvError } from '../api/errors.js';
 import { replyError, replyOf, type ScanReply, type WalkReply } from '../api/reply.js';
+import { RkvError } from '../common/errors.js';
 import { createPrng } from '../common/prng.js';
 import { Phase } from '../common/trace.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';

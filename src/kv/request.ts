@@ -4,11 +4,11 @@
  * for their own purposes is an `Operation` instead.
  */
 
-import { RkvError } from '../api/errors.js';
 import { IDEMPOTENCY_DATABASE, PROBE_DATABASE } from '../api/limits.js';
 import { replyError } from '../api/reply.js';
 import { ARGUMENT_OVERHEAD_BYTES, type Command, ONCE, requestBytes } from '../api/request.js';
 import { toByteKey } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 import { mapInSteps, runToEnd, type Steps } from '../common/steps.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { keyBucket } from '../shard/slot.js';

@@ -1,8 +1,8 @@
 /** Work addressed to one shard, and how it can end. */
 
-import type { ErrorCode } from '../api/errors.js';
 import { isGroupResult, type Result } from '../api/reply.js';
 import type { ReadConsistency, RequestId } from '../api/request.js';
+import type { ErrorCode } from '../common/errors.js';
 import type { EpochMs } from '../common/time.js';
 import type { Epoch, GroupId } from '../shard/ids.js';
 import type { ShardWork } from './operation.js';

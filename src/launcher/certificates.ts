@@ -9,9 +9,9 @@ import { chmod, mkdir, readdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
-import { RkvError } from '../api/errors.js';
 import { DEFAULT_PEER_NAME, readPem, SERVER_AUTH_OID } from '../api/tls.js';
 import { replaceFile } from '../common/atomic-file.js';
+import { RkvError } from '../common/errors.js';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const DAY_MS = 86_400_000;

@@ -9,8 +9,8 @@
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { acquireLock, type FileLock, lockHolder } from '../common/lockfile.js';
 import {
   checkLiveness,

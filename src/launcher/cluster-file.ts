@@ -1,6 +1,6 @@
 /** Reads and validates a cluster file, such as configs/cluster.yaml. */
 
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { OptionsBuilder } from '../config/load.js';
 import { labelsFromYaml } from '../config/membership.js';
 import { OPTION_NAMES, type OptionName } from '../config/specs.js';

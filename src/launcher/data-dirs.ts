@@ -7,7 +7,7 @@
 
 import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { retryWhileBusy } from '../common/platform.js';
 import { findData } from '../common/volume.js';
 import {

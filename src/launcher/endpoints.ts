@@ -3,9 +3,9 @@
  * a few small files and avoids heavy imports.
  */
 
-import { RkvError } from '../api/errors.js';
 import type { ClusterStatus } from '../api/status.js';
 import type { ConnectOptions } from '../client/types.js';
+import { RkvError } from '../common/errors.js';
 import { DEFAULT_CLUSTER, type Environment, rkvHome, validateClusterName } from './home.js';
 import {
   type ClusterRecord,

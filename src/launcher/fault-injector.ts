@@ -4,8 +4,8 @@
  * most severe one and a disk or clock gets the newest.
  */
 
-import { RkvError } from '../api/errors.js';
 import { raceTimeout } from '../common/abort.js';
+import { RkvError } from '../common/errors.js';
 import { HAS_POSIX_SIGNALS } from '../common/platform.js';
 import { type FaultHits, NO_FAULTS, type NodeFaults } from '../config/launcher-ipc.js';
 import type { Child } from './child.js';

@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, lstatSync, mkdirSync, readdirSync } 
 import { mkdtemp } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { applyPrivateAcl, HAS_FILE_MODES, isReservedFileName } from '../common/platform.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;

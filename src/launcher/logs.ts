@@ -12,7 +12,7 @@ import {
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { ClusterView } from './view.js';
 
 const FOLLOW_POLL_MS = 100;

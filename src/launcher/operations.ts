@@ -4,8 +4,8 @@
  */
 
 import { constants } from 'node:os';
-import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
 import { HAS_POSIX_SIGNALS, isAlive, sendSignal } from '../common/platform.js';
 import {

@@ -5,8 +5,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { join, resolve } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import { must } from '../common/assert.js';
+import { RkvError } from '../common/errors.js';
 import { defaultOptions, type Options } from '../config/options.js';
 import { optionSpec } from '../config/specs.js';
 import { type NodeSpec, type PortsSpec, SHARED_OPTIONS } from './cluster-file.js';

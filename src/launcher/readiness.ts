@@ -5,9 +5,9 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RkvError, toRkvError } from '../api/errors.js';
 import type { ConnectOptions } from '../client/types.js';
 import { raceTimeout } from '../common/abort.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import { fetchStatus } from './endpoints.js';
 import { type ClientFiles, readClientFiles } from './security.js';
 import type { SupervisedNode } from './supervised-node.js';

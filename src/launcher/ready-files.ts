@@ -1,7 +1,7 @@
 /** Implements `--ready-file` and `--write-env` for `cluster up`. */
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { retryWhileBusy } from '../common/platform.js';
 import { type ClusterView, clusterEnvironment } from './view.js';
 

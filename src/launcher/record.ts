@@ -9,9 +9,9 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import { replaceFile } from '../common/atomic-file.js';
+import { RkvError } from '../common/errors.js';
 import { boundStartTime, isAlive, type ProcessIdentity } from '../common/platform.js';
 import type { Options } from '../config/options.js';
 import { clusterDir, clusterNames } from './home.js';

@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import type { ConnectOptions, TlsOptions } from '../client/types.js';
 import { replaceFile } from '../common/atomic-file.js';
+import { RkvError } from '../common/errors.js';
 import type { Options } from '../config/options.js';
 import { parsePassword } from '../config/password-file.js';
 import { clusterDir } from './home.js';

@@ -3,7 +3,7 @@
  * cluster file.
  */
 
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { OptionsBuilder, withAbsolutePaths } from '../config/load.js';
 import type { Options } from '../config/options.js';
 import { OPTION_NAMES, OPTION_SPECS, type OptionName } from '../config/specs.js';

@@ -3,9 +3,9 @@
  * by the restart policy.
  */
 
-import { RkvError, toRkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import { HAS_POSIX_SIGNALS } from '../common/platform.js';
 import { isDiskError } from '../common/volume.js';
 import { type ErrorReport, fromErrorReport } from '../config/launcher-ipc.js';

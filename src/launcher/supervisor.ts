@@ -7,8 +7,8 @@
 import { randomUUID } from 'node:crypto';
 import { closeSync, fstatSync, openSync, statSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
 import { must } from '../common/assert.js';
+import { ERRORS, RkvError, toRkvError } from '../common/errors.js';
 import type { FileLock } from '../common/lockfile.js';
 import { identifyProcess } from '../common/platform.js';
 import { loadSpawn, type Program, type Spawn, startChild } from './child.js';

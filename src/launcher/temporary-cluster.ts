@@ -5,9 +5,9 @@
 
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { RkvError, toRkvError } from '../api/errors.js';
 import { splitAddress } from '../common/address.js';
 import { must } from '../common/assert.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import type { Program } from './child.js';
 import { removeDataDirs, requireUnusedDataDirs } from './data-dirs.js';
 import { clusterDir, type Environment, makeTempDir } from './home.js';

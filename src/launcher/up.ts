@@ -5,7 +5,7 @@
 
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RkvError, toRkvError } from '../api/errors.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
 import { onSignals, signalExitCode } from '../common/process.js';
 import {

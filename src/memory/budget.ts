@@ -4,7 +4,7 @@
  * @see docs/adr/0038-memory-budget.md
  */
 import { getHeapStatistics } from 'node:v8';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 
 const MIB = 1024 * 1024;
 /** `scaled` reduces limits only if `heapBytes` is below this. */

@@ -1,11 +1,11 @@
 /** Connects access control to the metadata group, and creates the first administrator. */
 
-import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { NO_USERS } from '../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import type { LongCommands } from '../cluster/txn/long/long-commands.js';
 import { repeat } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { Options } from '../config/options.js';
 import { readPasswordFile } from '../config/password-file.js';
 import { checkCommandRule } from '../redis/commands/table.js';

@@ -1,7 +1,6 @@
 /** Implements the admin API: status, topology, leader transfers, node removal and health probes. */
 
 import { randomBytes } from 'node:crypto';
-import { RkvError } from '../api/errors.js';
 import { PROBE_DATABASE } from '../api/limits.js';
 import { replyOf, unwrapReply } from '../api/reply.js';
 import type { Command } from '../api/request.js';
@@ -20,6 +19,7 @@ import { diagnose } from '../cluster/status/findings.js';
 import { clusterStatus } from '../cluster/status/reports.js';
 import { must } from '../common/assert.js';
 import { sleep } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/time.js';
 import { commandRequest } from '../kv/request.js';
 import type { Admin } from '../server/admin.js';

@@ -8,11 +8,11 @@
  * because a node that disconnects may return with a different disk.
  */
 
-import { RkvError } from '../api/errors.js';
 import { readIdentity, retireDataDir } from '../cluster/membership/data-dir.js';
 import { bootstrapClusterId, createInitialGroups } from '../cluster/membership/initial-groups.js';
 import { must } from '../common/assert.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import { inheritStoredOptions } from '../config/options.js';
 import { type NodeId, nodeId } from '../shard/ids.js';

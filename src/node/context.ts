@@ -1,10 +1,10 @@
 /** State shared by the components of a node. */
 
 import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
-import { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import type { DataDir } from '../cluster/membership/data-dir.js';
 import type { Clock } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';
 import type { LiveOptions } from '../config/live-options.js';

@@ -1,6 +1,5 @@
 /** Cordons and uncordons a node, for the admin API. See docs/internals/sharding.md. */
 
-import { RkvError } from '../api/errors.js';
 import { groupName } from '../api/status.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { findMerge } from '../cluster/jobs/merges.js';
@@ -17,6 +16,7 @@ import {
   type PlannedStop,
 } from '../cluster/status/stop-safety.js';
 import { sleep } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { nodeId } from '../shard/ids.js';
 
 const POLL_MS = 200;

@@ -3,7 +3,6 @@
  * Until then the node stays up, because its votes and logs may be needed.
  */
 
-import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { findRebuildBlocker } from '../cluster/membership/rebuild-approval.js';
 import { collectReports } from '../cluster/status/collect-reports.js';
@@ -14,6 +13,7 @@ import {
   type StoreDamageReport,
 } from '../cluster/status/reports.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { Replica } from '../raftstore/replica/replica.js';
 import type { GroupId } from '../shard/ids.js';
 import { isStoreCorruption } from '../storage/engine/ordered-store.js';

@@ -1,6 +1,6 @@
 /** Fatal node errors and their mapping to rkv error codes. */
 
-import { type ErrorCode, RkvError, toRkvError } from '../api/errors.js';
+import { type ErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import { isDiskError } from '../common/volume.js';
 import { UnknownEntryError } from '../kv/entry/errors.js';
 import { StoreFailed, StoreOpenFailed, storeErrorCode } from '../storage/engine/ordered-store.js';

@@ -5,9 +5,9 @@
  * @see docs/adr/0044-restored-disks.md
  */
 
-import { RkvError } from '../api/errors.js';
 import { groupName } from '../api/status.js';
 import type { NodeFence } from '../cluster/membership/identity-file.js';
+import { RkvError } from '../common/errors.js';
 import { CommitConflictError, LogRollbackError } from '../raft/errors.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
 import type { NodeContext } from './context.js';

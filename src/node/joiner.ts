@@ -7,7 +7,6 @@
  */
 
 import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
-import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
 import type { AssignedIdentity } from '../cluster/membership/data-dir.js';
 import type { Identity } from '../cluster/membership/identity-file.js';
 import {
@@ -21,6 +20,7 @@ import {
 import { commonVersion, formerReplicas } from '../cluster/metadata/nodes.js';
 import { Backoff } from '../common/backoff.js';
 import { sleep } from '../common/clock.js';
+import { ERRORS, RkvError, toRkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import { RELEASE } from '../config/release.js';
 import { META_GROUP, nodeId } from '../shard/ids.js';

@@ -4,10 +4,10 @@
  */
 
 import { isIP } from 'node:net';
-import { listenError, type RkvError } from '../api/errors.js';
 import { retryFor } from '../api/retry.js';
 import { splitAddress, withPort } from '../common/address.js';
 import { sleep, systemClock } from '../common/clock.js';
+import { listenError, type RkvError } from '../common/errors.js';
 import { type Listener, listen, listenForClients } from '../common/listener.js';
 import type { Logger } from '../common/logging/logger.js';
 import { OFF } from '../config/option-spec.js';

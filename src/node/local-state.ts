@@ -1,7 +1,7 @@
 /** Opens what a node needs before it takes part in Raft: its WAL, its store and the cluster metadata. */
 
-import { RkvError } from '../api/errors.js';
 import { MetadataState } from '../cluster/metadata/metadata-state.js';
+import { RkvError } from '../common/errors.js';
 import { META_GROUP } from '../shard/ids.js';
 import type { StoreTables } from '../storage/engine/ordered-store.js';
 import { planCluster } from './bootstrap-plan.js';

@@ -4,9 +4,9 @@
  * loss.
  */
 
-import { RkvError } from '../api/errors.js';
 import { PeerRejections, PeerValidator } from '../cluster/membership/peer-validator.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
+import { RkvError } from '../common/errors.js';
 import { createPrng } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';
 import type { PeerMessage, Transport, TransportHandler } from '../rpc/transport/transport.js';

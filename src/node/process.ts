@@ -4,8 +4,8 @@
  */
 
 import { setFlagsFromString } from 'node:v8';
-import { RkvError, toRkvError } from '../api/errors.js';
 import { raceTimeout } from '../common/abort.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import type { Log } from '../common/logging/logger.js';
 import { HAS_POSIX_SIGNALS } from '../common/platform.js';
 import { onSignals, signalExitCode } from '../common/process.js';

@@ -5,7 +5,6 @@
  */
 
 import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
-import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import {
   findNode,
@@ -17,6 +16,7 @@ import type { MetaCommand } from '../cluster/metadata/commands.js';
 import { commonVersion, isRegistered, nextVersion } from '../cluster/metadata/nodes.js';
 import { reflectsReport, toShardReport } from '../cluster/metadata/shards.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { RELEASE } from '../config/release.js';
 import { CLOCK_TOLERANCE_MS } from '../raftstore/cluster-clock.js';
 import type { DecisionRequest } from '../raftstore/merge-proposer.js';

@@ -1,6 +1,5 @@
 /** Removes a node from the cluster, for the admin API. */
 
-import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { findNode, findShard } from '../cluster/metadata/cluster-metadata.js';
 import { isMetaVoter } from '../cluster/metadata/desired-state.js';
@@ -8,6 +7,7 @@ import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import { accepted } from '../cluster/metadata/meta-client.js';
 import { fetchReport } from '../cluster/status/collect-reports.js';
 import { sleep } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { nodeId } from '../shard/ids.js';
 
 const REMOVAL_POLL_MS = 50;

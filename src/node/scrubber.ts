@@ -7,8 +7,8 @@
  * for the entire node, so splits, merges and snapshots do not invalidate it.
  */
 
-import { RkvError } from '../api/errors.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import type { GroupId } from '../shard/ids.js';

@@ -2,8 +2,8 @@
  * Implements `rkv serve`: resolves options from flags, environment and file, and starts the node.
  */
 
-import { RkvError } from '../api/errors.js';
 import { readIdentity } from '../cluster/membership/data-dir.js';
+import { RkvError } from '../common/errors.js';
 import { DESCRIPTORS_PER_PORT } from '../common/listener.js';
 import { createLog, type Logger } from '../common/logging/logger.js';
 import { openFileLimit } from '../common/platform.js';

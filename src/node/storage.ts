@@ -1,7 +1,7 @@
 /** Opens a node's WAL and store, checks them against each other, and closes them in order. */
 import { join } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import type { Identity } from '../cluster/membership/identity-file.js';
+import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { LatencyHistogram } from '../common/metrics.js';
 import type { Options } from '../config/options.js';

@@ -1,9 +1,9 @@
 /** Sets a damaged store aside, once the cluster approves, so that the node can rebuild it. */
 
-import { RkvError, toRkvError } from '../api/errors.js';
 import type { Identity } from '../cluster/membership/identity-file.js';
 import type { LogEnd } from '../cluster/membership/join-protocol.js';
 import { must } from '../common/assert.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import { NO_COMPACTION_MARKER } from '../storage/engine/level-store.js';
 import { isStoreCorruption, StoreFailed } from '../storage/engine/ordered-store.js';
 import { isReadFailure, keepsFailing } from '../storage/engine/read-errors.js';

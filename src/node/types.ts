@@ -1,7 +1,7 @@
 /** The options and result of `startNode`. */
 
-import type { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
+import type { RkvError } from '../common/errors.js';
 import type { LocalConfig } from '../config/live-options.js';
 import type { ImmutableOptions } from '../config/options.js';
 import type { NodeId } from '../shard/ids.js';

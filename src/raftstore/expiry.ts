@@ -7,10 +7,10 @@
  * queue with the purges, so they cannot outrun expiry.
  */
 
-import { RkvError } from '../api/errors.js';
 import { type ChannelMessage, isGroupResult } from '../api/reply.js';
 import type { Command } from '../api/request.js';
 import { fromByteKey } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/time.js';
 import { MAX_PURGE_KEYS, maxPurgedElements, PURGE_COMMAND } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';

@@ -5,8 +5,8 @@
  * A replica that cannot apply an intact entry is halted instead, since its peers run the same code.
  */
 
-import { RkvError } from '../api/errors.js';
 import { describeApplyFailure } from '../api/status.js';
+import { RkvError } from '../common/errors.js';
 import type { StateMachine } from '../kv/state-machine.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, LogIndex } from '../shard/ids.js';

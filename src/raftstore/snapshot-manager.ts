@@ -4,9 +4,9 @@
  * before offering it to Raft.
  */
 
-import { RkvError } from '../api/errors.js';
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { createRateLimiter, type RateLimiter } from '../common/rate-limiter.js';
 import type { MessageOf } from '../raft/types.js';
 import type { SnapshotHeader, SnapshotSink } from '../rpc/transport/transport.js';

@@ -1,8 +1,8 @@
 /** Maps Redis commands and connection state to the accesses that a caller must be allowed. */
 
 import type { AclCommand } from '../api/acl-rules.js';
-import { RkvError } from '../api/errors.js';
 import { bulk } from '../api/reply.js';
+import { RkvError } from '../common/errors.js';
 import { type Access, run, SCAN_ALL, scanPrefix } from '../kv/access/access.js';
 import { REDIS } from '../kv/access/categories.js';
 import type { Args } from '../kv/commands/spec.js';

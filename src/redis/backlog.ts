@@ -1,8 +1,8 @@
 /** Tells the write fence what a connection will still write after its client has finished sending. */
 
-import { RkvError } from '../api/errors.js';
 import { DEFAULT_USER } from '../api/users.js';
 import type { Backlog } from '../cluster/router/types.js';
+import { RkvError } from '../common/errors.js';
 import type { Request } from '../kv/request.js';
 import { parseRequest } from '../server/validator.js';
 import type { Client, QueuedCommand } from './client.js';

@@ -10,10 +10,10 @@
  * fence keeps them ahead of later writes, from the moment that the disconnect is noticed.
  */
 
-import type { RkvError } from '../api/errors.js';
 import type { Reply } from '../api/reply.js';
 import { asBuffer } from '../common/bytes.js';
 import type { Timer } from '../common/clock.js';
+import type { RkvError } from '../common/errors.js';
 import type { Steps } from '../common/steps.js';
 import type { Request } from '../kv/request.js';
 import type { Credentials } from '../server/auth/access-control.js';

@@ -20,10 +20,10 @@ import {
   type SlowlogList,
   type SlowlogQuery,
 } from '../api/diagnostics.js';
-import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { allNodes, fanOut } from '../cluster/peers/fan-out.js';
 import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
+import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
 import type { RedisDiagnostics } from '../server/admin.js';

@@ -18,9 +18,9 @@
  * agree on the connection's state.
  */
 
-import { RkvError } from '../api/errors.js';
 import { isErrorReply } from '../api/reply.js';
 import type { RoutedResponse } from '../cluster/router/types.js';
+import { RkvError } from '../common/errors.js';
 import { slotToBucket } from '../shard/slot.js';
 import type { Lane, PendingCommand } from './lane.js';
 import { isPerSlot } from './ordering.js';

@@ -15,12 +15,12 @@
  * reply-queue.ts writes the replies in request order, and gaps.ts decides what may run after a failure.
  */
 
-import { RkvError } from '../api/errors.js';
 import { errorReply, isArrayReply, REPLY_LOST } from '../api/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../api/request.js';
 import { Waiter } from '../cluster/blocking/waiter.js';
 import type { Requester, Routed, RoutedResponse } from '../cluster/router/types.js';
 import type { WrittenBuckets } from '../cluster/router/written-buckets.js';
+import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/time.js';
 import { Phase, Trace } from '../common/trace.js';
 import { planWait, type WaitPlan } from '../kv/commands/blocking.js';

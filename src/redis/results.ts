@@ -1,6 +1,5 @@
 /** Converts router results, rkv errors and handler exceptions to RESP replies. */
 
-import { type ErrorCode, RkvError } from '../api/errors.js';
 import {
   type AggregateReply,
   ITEM_OVERHEAD_BYTES,
@@ -14,6 +13,7 @@ import {
   toPairs,
 } from '../api/reply.js';
 import type { RoutedResponse } from '../cluster/router/types.js';
+import { type ErrorCode, RkvError } from '../common/errors.js';
 import { forEachInSteps, type Steps } from '../common/steps.js';
 import { denialText } from '../kv/access/permissions.js';
 import { CommandError } from '../kv/handler/errors.js';

@@ -3,11 +3,11 @@
  * RESP2 and RESP3. Limits the number of connections and drains them on shutdown.
  */
 
-import { listenError, RkvError } from '../api/errors.js';
 import { TLS_HANDSHAKE_RECORD } from '../api/tls.js';
 import { Subscriptions } from '../cluster/pubsub/subscriptions.js';
 import { withPort } from '../common/address.js';
 import { sleep, type Timer } from '../common/clock.js';
+import { listenError, RkvError } from '../common/errors.js';
 import { type Listener, listenForClients, plaintext } from '../common/listener.js';
 import { RateLimitedLog } from '../common/logging/rate-limited-log.js';
 import { ApiMetrics } from '../common/metrics.js';

@@ -7,9 +7,9 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import { isArrayReply, type ReplyPart, toPairs } from '../api/reply.js';
 import type { ReplySink } from '../cluster/router/types.js';
+import { RkvError } from '../common/errors.js';
 import { syncFileData } from '../common/file-handle.js';
 import type { ClientSlot } from '../server/client-pool.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';

@@ -4,6 +4,6 @@
  *
  * @packageDocumentation
  */
-export { RkvError } from '../api/errors.js';
+export { RkvError } from '../common/errors.js';
 export { startRaftNode } from './node.js';
 export type * from './types.js';

@@ -2,11 +2,11 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deserialize, serialize } from 'node:v8';
-import { RkvError } from '../api/errors.js';
 import { MAX_VALUE_BYTES } from '../api/limits.js';
 import { isStaleCopy, PeerRejections } from '../cluster/membership/peer-validator.js';
 import { must } from '../common/assert.js';
 import { systemClock } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { createPrng } from '../common/prng.js';
 import { type MonoMs, monoMs } from '../common/time.js';
 import { FailureSignal, toNodeError } from '../node/errors.js';

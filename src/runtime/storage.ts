@@ -1,6 +1,5 @@
 /** The runtime's durable state: a data directory, the write-ahead log and the latest snapshot. */
 import { join, resolve } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import {
   type DataDir,
   openDataDir,
@@ -12,6 +11,7 @@ import { replaceFile } from '../common/atomic-file.js';
 import { EMPTY_BYTES } from '../common/bytes.js';
 import { crc32 } from '../common/checksum.js';
 import { systemClock } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { FailureSignal } from '../node/errors.js';
 import type { EntryId } from '../raft/types.js';
 import {

@@ -1,4 +1,4 @@
-import type { RkvError } from '../api/errors.js';
+import type { RkvError } from '../common/errors.js';
 
 /**
  * Application state that is replicated by applying the same commands in the same order on every

@@ -16,7 +16,6 @@
  * @see RFC 8289 (CoDel), for the minimum delay of an interval as the sign of a standing queue
  */
 
-import { RkvError } from '../api/errors.js';
 import { deadlineAfter } from '../cluster/router/deadline.js';
 import type { Routing } from '../cluster/router/routing-table.js';
 import {
@@ -28,6 +27,7 @@ import {
 } from '../cluster/router/types.js';
 import { EVENT_LOOP_LIMITS } from '../cluster/txn/limits.js';
 import type { Timer } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';
 import type { MonoMs } from '../common/time.js';

@@ -1,8 +1,8 @@
 /** What the HTTP and gRPC servers share: the node's services and the classification of errors. */
 
 import type { status } from '@grpc/grpc-js';
-import type { ErrorCode, ErrorKind, RkvError } from '../api/errors.js';
 import type { Clock } from '../common/clock.js';
+import type { ErrorCode, ErrorKind, RkvError } from '../common/errors.js';
 import type { TlsTerminator } from '../common/listener.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { ApiMetrics } from '../common/metrics.js';

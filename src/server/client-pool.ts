@@ -6,8 +6,8 @@
  * `maxmemory-clients`, but per account). One user can have everything that no other user needs.
  */
 
-import { RkvError } from '../api/errors.js';
 import { LARGE_TRANSFER_BYTES } from '../api/limits.js';
+import { RkvError } from '../common/errors.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
 import { ConnectionMetrics } from '../common/metrics.js';
 import { MAX_HEAP_BYTES, type MemoryBudget } from '../memory/budget.js';

@@ -4,7 +4,6 @@
  */
 
 import { encodeConditionalTxn, type TxnResult } from '../api/conditional-txn.js';
-import { RkvError } from '../api/errors.js';
 import type { KeySize } from '../api/key-details.js';
 import {
   deleteCall,
@@ -31,6 +30,7 @@ import { asBuffer, toByteKey } from '../common/bytes.js';
 import type { Clock, Timer } from '../common/clock.js';
 import { formatInteger } from '../common/decimal.js';
 import { formatDouble } from '../common/double.js';
+import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/time.js';
 import { Phase, Trace } from '../common/trace.js';
 import type { Caller } from './auth/caller.js';

@@ -3,7 +3,6 @@
  * that requests have passed this check. Each API limits their total size. Handlers parse everything else.
  */
 
-import { RkvError } from '../api/errors.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../api/limits.js';
 import { type Reply, replyBytesUpTo } from '../api/reply.js';
 import {
@@ -14,6 +13,7 @@ import {
   ONCE,
 } from '../api/request.js';
 import { toByteKey } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 import { forEachInSteps, runToEnd, type Steps } from '../common/steps.js';
 import { EXEC } from '../kv/commands/transaction.js';
 import {

@@ -1,10 +1,10 @@
 /** Watches as the HTTP and gRPC APIs serve them: validated, batched, and ended on shutdown. */
 
-import { RkvError, withResumeToken } from '../api/errors.js';
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import type { WatchMessage, WatchRequest, WatchSource } from '../api/watch.js';
 import { linkSignals } from '../common/abort.js';
 import { type Clock, yieldToEventLoop } from '../common/clock.js';
+import { RkvError, withResumeToken } from '../common/errors.js';
 import type { Caller } from './auth/caller.js';
 
 const BATCH_BYTES = 128 * 1024;

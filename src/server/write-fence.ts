@@ -27,7 +27,6 @@
  * @see docs/adr/0046-abandoned-writes.md
  */
 
-import { RkvError } from '../api/errors.js';
 import { isArrayReply, type Reply } from '../api/reply.js';
 import { deadlineAfter } from '../cluster/router/deadline.js';
 import type {
@@ -38,6 +37,7 @@ import type {
   Router,
 } from '../cluster/router/types.js';
 import type { Clock, Timer } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/time.js';
 import { planWait } from '../kv/commands/blocking.js';
 import {

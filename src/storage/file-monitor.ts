@@ -6,8 +6,8 @@
 import type { BigIntStats } from 'node:fs';
 import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RkvError } from '../api/errors.js';
 import type { Clock, Timer } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
 import { MANIFEST_READ_BYTES, ManifestParser } from './engine/manifest.js';
 import { segmentName } from './wal/format.js';
 import type { LogFs } from './wal/fs.js';

@@ -3,7 +3,7 @@
  * their declaration, without names or tags. Key writes and key records have hand-written codecs
  * instead, because they are encoded for every write.
  */
-import { ByteReader, ByteWriter, MalformedRecord } from '../rpc/codec/byte-codec.js';
+import { ByteReader, ByteWriter, MalformedRecord } from '../common/byte-codec.js';
 
 export interface Layout<T> {
   readonly write: (out: ByteWriter, value: T) => void;

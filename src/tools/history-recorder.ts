@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
-import { RkvError } from '../api/errors.js';
+import { RkvError } from '../common/errors.js';
 import { type HistoryResult, RECORDING_BEGIN, RECORDING_END } from './verify/history.js';
 
 /** The clock of a history, in microseconds. */

@@ -4,8 +4,8 @@ import { rmSync } from 'node:fs';
 import { type FileHandle, link, lstat, open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
-import { RkvError } from '../api/errors.js';
 import { syncDirectory } from '../common/atomic-file.js';
+import { RkvError } from '../common/errors.js';
 import { syncFile } from '../common/file-handle.js';
 import { retryWhileBusy } from '../common/platform.js';
 

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { MalformedRecord } from '../rpc/codec/byte-codec.js';
+import { MalformedRecord } from '../common/byte-codec.js';
 import type { SegmentRef } from '../storage/wal/entry-index.js';
 import { type FoundFrame, segmentName, segmentNumber } from '../storage/wal/format.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';

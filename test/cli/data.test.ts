@@ -343,7 +343,7 @@ describe('errors', () => {
   const expected = { code: 'NO_LEADER', kind: 'refused', retryable: true, exitCode: 5 };
 
   it('prints an error object with -o json', async () => {
-    const { RkvError } = await import('../../src/api/errors.js');
+    const { RkvError } = await import('../../src/common/errors.js');
     const clock = useClientClock();
     node.setHandler((_request, reply) => {
       // Leaves no time for a retry.

@@ -12,7 +12,7 @@ import ShardCreate from '../../commands/shard/create.js';
 import ShardMerge from '../../commands/shard/merge.js';
 import ShardMove from '../../commands/shard/move.js';
 import ShardSplit from '../../commands/shard/split.js';
-import { RkvError } from '../../src/api/errors.js';
+import { RkvError } from '../../src/common/errors.js';
 import { fakeJob } from '../client/support/fake-jobs.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { until } from '../client/support/harness.js';

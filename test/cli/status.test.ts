@@ -6,8 +6,8 @@ import NodeList from '../../commands/node/list.js';
 import ShardList from '../../commands/shard/list.js';
 import ShardTransfer from '../../commands/shard/transfer.js';
 import Status from '../../commands/status.js';
-import { RkvError } from '../../src/api/errors.js';
 import type { ClusterStatus, NodeStatus, ShardStatus } from '../../src/api/status.js';
+import { RkvError } from '../../src/common/errors.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { runCommand } from './support/run.js';
 

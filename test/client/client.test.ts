@@ -1,11 +1,11 @@
 /** Typed client calls against a real gRPC server. */
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/api/limits.js';
 import { errorReply } from '../../src/api/reply.js';
 import { type Client, cursorAfter } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { RkvError } from '../../src/common/errors.js';
 import { type FakeNode, startFakeNode } from './support/fake-node.js';
 
 let node: FakeNode;

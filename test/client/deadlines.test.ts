@@ -1,8 +1,8 @@
 /** Deadlines of long commands, and after a stall, when Node runs timers before reading sockets. */
 import { expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { connect } from '../../src/client/connect.js';
 import type { RoutedResponse } from '../../src/cluster/router/types.js';
+import { RkvError } from '../../src/common/errors.js';
 import { manualClock } from '../support/manual-clock.js';
 import {
   cleanUpAfterEach,

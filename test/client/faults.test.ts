@@ -1,9 +1,9 @@
 /** Failures between the client and the nodes, and the errors they produce. */
 import { getEventListeners } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { Dispatcher } from '../../src/client/dispatcher.js';
 import type { PendingRequest } from '../../src/client/pending-request.js';
+import { RkvError } from '../../src/common/errors.js';
 import { manualClock } from '../support/manual-clock.js';
 import { type FakeNode, FakeStore, oneNodeTopology } from './support/fake-node.js';
 import { cleanUpAfterEach, connectTo, fakeNode, loopIterations, until } from './support/harness.js';

@@ -1,7 +1,7 @@
 /** Leader routing and client-side limits. */
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { systemClock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import type { MonoMs } from '../../src/common/time.js';
 import { manualClock } from '../support/manual-clock.js';
 import { FakeStore, oneNodeTopology } from './support/fake-node.js';

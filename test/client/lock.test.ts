@@ -3,12 +3,12 @@ import { PassThrough } from 'node:stream';
 import { setImmediate as settle } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { encodeConditionalTxn, type TxnResult } from '../../src/api/conditional-txn.js';
-import { RkvError } from '../../src/api/errors.js';
 import { writeCall } from '../../src/api/kv-calls.js';
 import { type Reply, unwrapReply } from '../../src/api/reply.js';
 import { type LockDeps, type LockOptions, LockRequest } from '../../src/client/lock.js';
 import { copyBytes } from '../../src/common/bytes.js';
 import { sleep } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import { command, MemoryKeyspace, type Token } from '../kv/support/memory-keyspace.js';
 import { manualClock } from '../support/manual-clock.js';
 

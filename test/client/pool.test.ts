@@ -1,11 +1,11 @@
 /** Endpoint selection and connect timeouts. */
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { ConnectionOwner } from '../../src/client/connection.js';
 import { ConnectionPool } from '../../src/client/pool.js';
 import { RoutingTable } from '../../src/client/routing-table.js';
 import { ClientSession } from '../../src/client/session.js';
 import { systemClock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import { manualClock } from '../support/manual-clock.js';
 import { FakeStore } from './support/fake-node.js';
 import {

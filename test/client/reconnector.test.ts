@@ -1,9 +1,9 @@
 /** A client that makes no calls keeps learning the topology. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { Topology } from '../../src/api/status.js';
 import type { ConnectOptions } from '../../src/client/types.js';
 import { type Clock, systemClock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import { IMPLICIT_USER } from '../../src/server/auth/user-service.js';
 import { memoryAccessControl } from '../server/auth/support.js';
 import { type FakeNode, oneNodeTopology } from './support/fake-node.js';

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { WatchKeyEvent, WatchSource } from '../../src/api/watch.js';
+import { RkvError } from '../../src/common/errors.js';
 import { manualClock } from '../support/manual-clock.js';
 import { cleanUpAfterEach, connectTo, fakeNode, until } from './support/harness.js';
 

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { RkvError, toRkvError } from '../../src/api/errors.js';
 import { ErrorReporter } from '../../src/cluster/error-reporter.js';
 import { AssertionError } from '../../src/common/assert.js';
+import { RkvError, toRkvError } from '../../src/common/errors.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
 import { manualClock } from '../support/manual-clock.js';
 

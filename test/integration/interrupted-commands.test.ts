@@ -10,9 +10,9 @@ import { beforeAll, expect, it, vi } from 'vitest';
 import NodeDrain from '../../commands/node/drain.js';
 import NodeRemove from '../../commands/node/remove.js';
 import NodeReplace from '../../commands/node/replace.js';
-import { RkvError } from '../../src/api/errors.js';
 import type { ClusterStatus } from '../../src/api/status.js';
 import { AdminClient } from '../../src/client/admin.js';
+import { RkvError } from '../../src/common/errors.js';
 import { runCommand } from '../cli/support/run.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
 

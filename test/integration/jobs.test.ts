@@ -1,11 +1,11 @@
 /** Split and move jobs under load and node failures. */
 import { once } from 'node:events';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { JobStatus } from '../../src/api/jobs.js';
 import type { ShardStatus } from '../../src/api/status.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { RkvError } from '../../src/common/errors.js';
 import { keySlot } from '../../src/shard/slot.js';
 import { fakeJob } from '../client/support/fake-jobs.js';
 import { startFakeNode } from '../client/support/fake-node.js';

@@ -1,9 +1,9 @@
 /** Shard splits under load. */
 import { expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { ClusterStatus } from '../../src/api/status.js';
 import type { Client } from '../../src/client/client.js';
 import type { ScanOptions } from '../../src/client/types.js';
+import { RkvError } from '../../src/common/errors.js';
 import { useSandbox, waitFor } from './support.js';
 import { connectToCluster, findLostWrites, isCaughtUp, pause, startWriters } from './writers.js';
 

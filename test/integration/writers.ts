@@ -1,9 +1,9 @@
 /** Background writers that track acknowledged writes, and cluster health helpers. */
 
-import { RkvError } from '../../src/api/errors.js';
 import type { ClusterStatus } from '../../src/api/status.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { RkvError } from '../../src/common/errors.js';
 import { type LocalCluster, type Sandbox, waitFor } from './support.js';
 
 export const grpcEndpoints = (cluster: LocalCluster): string[] =>

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { AssertionError } from '../../src/common/assert.js';
+import { RkvError } from '../../src/common/errors.js';
 import type { EpochMs } from '../../src/common/time.js';
 import { UnknownEntryError } from '../../src/kv/entry/errors.js';
 import { ENTRY_VERSION } from '../../src/kv/entry/types.js';

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RkvError } from '../../src/api/errors.js';
+import type { RkvError } from '../../src/common/errors.js';
 import { identifyProcess } from '../../src/common/platform.js';
 import { planCluster, portLayouts } from '../../src/launcher/plan.js';
 import { bind, consecutivePorts, portsForNode } from '../../src/launcher/ports.js';

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
+import { RkvError } from '../../src/common/errors.js';
 import { acquireLock } from '../../src/common/lockfile.js';
 import { sendControlRequest } from '../../src/launcher/control.js';
 import { clusterLockPath } from '../../src/launcher/home.js';

@@ -1,9 +1,9 @@
 /** Storms of each kind of request, on four shards. The transactions compete for eight keys. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, it } from 'vitest';
-import type { RkvError } from '../../src/api/errors.js';
 import { connect } from '../../src/client/connect.js';
 import { splitAddress } from '../../src/common/address.js';
+import type { RkvError } from '../../src/common/errors.js';
 import { type LocalCluster, useSandbox } from '../integration/support.js';
 import { connectToCluster } from '../integration/writers.js';
 import { retryStorm } from '../load/pressure/retry-storm.js';

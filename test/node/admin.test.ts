@@ -1,8 +1,8 @@
 /** The topology version and the health probe. */
 import { expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { ClusterContext } from '../../src/cluster/context.js';
 import type { Router } from '../../src/cluster/router/types.js';
+import { RkvError } from '../../src/common/errors.js';
 import { createAdmin } from '../../src/node/admin.js';
 import { LeaderCache } from '../../src/raftstore/leader-cache.js';
 import { newMetadata } from '../cluster/metadata/support.js';

@@ -1,10 +1,10 @@
 /** Which seeds a joining node calls, how it retries, and how it handles the responses. */
 import { describe, expect, it, vi } from 'vitest';
 import { INITIAL_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
-import { RkvError } from '../../src/api/errors.js';
 import type { Identity } from '../../src/cluster/membership/identity-file.js';
 import type { JoinResponse } from '../../src/cluster/membership/join-protocol.js';
 import type { Clock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
 import type { MonoMs } from '../../src/common/time.js';
 import { defaultOptions } from '../../src/config/options.js';

@@ -1,7 +1,7 @@
 /** A restarting node whose port is in use. */
 import { createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
+import { RkvError } from '../../src/common/errors.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
 import { defaultOptions } from '../../src/config/options.js';
 import { startWhenPortsFree, waitForListenHosts } from '../../src/node/listen-ports.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
+import { RkvError } from '../../src/common/errors.js';
 import type { EpochMs } from '../../src/common/time.js';
 import type { CommandRequest } from '../../src/kv/request.js';
 import type { RaftStoreContext } from '../../src/raftstore/context.js';

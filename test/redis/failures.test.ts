@@ -3,9 +3,9 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { errorReply } from '../../src/api/reply.js';
 import type { RoutedResponse } from '../../src/cluster/router/types.js';
+import { RkvError } from '../../src/common/errors.js';
 import { commandsOf } from '../../src/kv/request.js';
 import { SHED } from '../../src/server/admission.js';
 import { type FakeRouter, startFakeServer } from './support/fake-server.js';

@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { RoutedResponse } from '../../src/cluster/router/types.js';
+import { RkvError } from '../../src/common/errors.js';
 import { REPLY_TOO_LARGE } from '../../src/kv/handler/errors.js';
 import { commandsOf, MAX_GROUPED_BYTES, MAX_GROUPED_REQUESTS } from '../../src/kv/request.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';

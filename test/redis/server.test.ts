@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import { connect as connectSocket } from 'node:net';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { MAX_VALUE_BYTES } from '../../src/api/limits.js';
+import { RkvError } from '../../src/common/errors.js';
 import { WRONG_TYPE } from '../../src/kv/handler/errors.js';
 import { BUCKETS, keyBucket } from '../../src/shard/slot.js';
 import {

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import type { ShardRoute } from '../../src/cluster/router/routing-table.js';
 import type { Routed, RoutedResponse } from '../../src/cluster/router/types.js';
 import type { Clock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import { commandRequest } from '../../src/kv/request.js';
 import { MemoryBudget } from '../../src/memory/budget.js';
 import { startRespServer } from '../../src/redis/server.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/api/limits.js';
 import { ARGUMENT_OVERHEAD_BYTES, type Command, requestBytes } from '../../src/api/request.js';
+import { RkvError } from '../../src/common/errors.js';
 import { encodeExec } from '../../src/kv/commands/transaction.js';
 import { parseRequest } from '../../src/server/validator.js';
 

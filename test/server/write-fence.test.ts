@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { LINEARIZABLE, type RequestId } from '../../src/api/request.js';
 import type { Authority, Routed, RoutedResponse } from '../../src/cluster/router/types.js';
+import { RkvError } from '../../src/common/errors.js';
 import type { MonoMs } from '../../src/common/time.js';
 import { commandRequest, commandsOf } from '../../src/kv/request.js';
 import { WriteFence } from '../../src/server/write-fence.js';

@@ -3,8 +3,8 @@
  * and rebuilt.
  */
 import { expect, it } from 'vitest';
-import { RkvError } from '../../src/api/errors.js';
 import { must } from '../../src/common/assert.js';
+import { RkvError } from '../../src/common/errors.js';
 import type { ReceivedSnapshot, Replica } from '../../src/raftstore/replica/replica.js';
 import { groupId, type LogIndex, storagePrefix } from '../../src/shard/ids.js';
 import { toRaftMembers } from '../../src/shard/members.js';

@@ -12,9 +12,9 @@ import {
   type RenewArchiveRequest,
 } from '../../api/archive.js';
 import type { RangeRevision } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';

@@ -4,9 +4,9 @@
  * @see docs/internals/backup.md
  */
 
-import { RkvError } from '../../api/errors.js';
 import type { UserRecord } from '../../api/users.js';
 import { sleep, type Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { RouteResult } from '../../kv/routing.js';
 import type { WritePause } from '../../raftstore/replica/write-queue.js';

@@ -7,10 +7,10 @@
 
 import { MAX_MARK_PAUSE_MS, type Mark } from '../../api/archive.js';
 import type { OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { errorReply, type Reply, unwrapReply } from '../../api/reply.js';
 import { asBuffer } from '../../common/bytes.js';
 import { sleep, type Timer } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import { type NodeId, shardId } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import { accepted } from '../metadata/meta-client.js';

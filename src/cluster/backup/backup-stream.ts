@@ -6,9 +6,9 @@ import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { constants, deflate, inflate, inflateSync } from 'node:zlib';
 import type { BackupManifest, OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { isTransient, retryFor } from '../../api/retry.js';
 import { type Clock, repeat } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { compareChunks, decodeChunkHeader, MAX_CHUNK_BYTES } from '../../rpc/codec/backup-chunk.js';
 
 const MAGIC = Buffer.from('rkv.backup\n');

@@ -1,6 +1,6 @@
 /** A place in the change feed. See docs/internals/archive.md#the-change-feed. */
 import type { RangeRevision } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { type BucketRange, toRevisionRanges } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';
 

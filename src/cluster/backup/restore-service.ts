@@ -13,7 +13,6 @@ import {
   restoreInProgress,
   type StartRestoreRequest,
 } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import {
   IDEMPOTENCY_DATABASE,
   MAX_USER_DATABASE,
@@ -22,6 +21,7 @@ import {
 } from '../../api/limits.js';
 import { bulk, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { clampTime } from '../../kv/commands/expiry.js';
 import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';

@@ -5,9 +5,9 @@
  */
 
 import type { BalanceAction, BalanceStatus, BalanceStep } from '../../api/balance.js';
-import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
 import { type PeriodicTask, repeat, sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { META_GROUP, type NodeId, nodeId, shardId } from '../../shard/ids.js';
 import { SLOTS_PER_BUCKET } from '../../shard/slot.js';

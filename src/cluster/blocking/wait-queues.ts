@@ -4,10 +4,10 @@
  * them or waking a client twice cannot lose or duplicate data.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { LEASE } from '../../api/request.js';
 import { copyBytes, toByteKey } from '../../common/bytes.js';
 import { type Clock, sleep, type Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { mapKey } from '../../common/map-key.js';
 import { forEachInSteps, type StepRunner } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';

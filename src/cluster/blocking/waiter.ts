@@ -1,6 +1,5 @@
 /** The life of one blocked command, from its first attempt until it is served or times out. */
 
-import { ERRORS, RkvError } from '../../api/errors.js';
 import {
   isArrayReply,
   isErrorReply,
@@ -12,6 +11,7 @@ import type { Command } from '../../api/request.js';
 import { must } from '../../common/assert.js';
 import { Backoff } from '../../common/backoff.js';
 import { sleep, type Timer } from '../../common/clock.js';
+import { ERRORS, RkvError } from '../../common/errors.js';
 import { mapInSteps, runSliced } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';

@@ -3,10 +3,10 @@
  * the local copy of the metadata, falling back to a linearizable read when that copy lags.
  */
 
-import { RkvError } from '../../api/errors.js';
 import type { JobRequest, JobStatus } from '../../api/jobs.js';
 import { must } from '../../common/assert.js';
 import { sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { groupId, type NodeId, nodeId } from '../../shard/ids.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';

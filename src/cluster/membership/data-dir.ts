@@ -21,9 +21,9 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { INITIAL_CLUSTER_VERSION } from '../../api/cluster-versions.js';
-import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
 import { replaceFile, syncDirectory } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
 import { acquireLock, lockHolder } from '../../common/lockfile.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { HAS_FILE_MODES } from '../../common/platform.js';

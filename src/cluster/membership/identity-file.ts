@@ -1,8 +1,8 @@
 /** A node's identity, and the checksummed JSON format of the files that store it. */
 
 import { SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
-import { RkvError } from '../../api/errors.js';
 import { crc32 } from '../../common/checksum.js';
+import { RkvError } from '../../common/errors.js';
 import type { ImmutableOptions } from '../../config/options.js';
 import { type GroupId, groupId, type NodeId, nodeId, type ReplicaId } from '../../shard/ids.js';
 

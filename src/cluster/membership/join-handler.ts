@@ -3,9 +3,9 @@
  * the metadata group. Joining is idempotent, because a disk keeps its assigned node ID.
  */
 
-import { type ErrorCode, toRkvError } from '../../api/errors.js';
 import { NO_ADDRESSES } from '../../api/status.js';
 import { pollUntil } from '../../common/clock.js';
+import { type ErrorCode, toRkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { type GroupId, groupId, META_GROUP, nodeId } from '../../shard/ids.js';
 import type { ClusterContext } from '../context.js';

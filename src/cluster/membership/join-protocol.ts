@@ -2,7 +2,7 @@
 
 import { type Static, type TSchema, Type } from '@sinclair/typebox';
 import { Check, Clean } from '@sinclair/typebox/value';
-import { ERRORS, type ErrorCode } from '../../api/errors.js';
+import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import type { ImmutableOptions } from '../../config/options.js';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
 

@@ -4,10 +4,10 @@
  */
 
 import type { RestoreState } from '../../api/backup.js';
-import type { ErrorCode } from '../../api/errors.js';
 import type { JobStatus } from '../../api/jobs.js';
 import type { Addresses } from '../../api/status.js';
 import type { UserRecord } from '../../api/users.js';
+import type { ErrorCode } from '../../common/errors.js';
 import type { BucketRange, MemberRole, MergeState } from '../../shard/descriptor.js';
 
 export const METADATA_VERSION = 8;

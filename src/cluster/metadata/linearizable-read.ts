@@ -3,9 +3,9 @@
  * commands, for example right after a restart.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import { type Clock, sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { commandRequest } from '../../kv/request.js';
 import type { RouteResult } from '../../kv/routing.js';

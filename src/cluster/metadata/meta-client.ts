@@ -1,8 +1,8 @@
 /** Proposes commands to the metadata group from any node, through the group's leader. */
 
-import { RkvError } from '../../api/errors.js';
 import { MAX_META_ENTRY_BYTES } from '../../api/limits.js';
 import { type Clock, sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import { META_GROUP } from '../../shard/ids.js';

@@ -1,9 +1,10 @@
 /** Encoding of the work that nodes forward to each other, and of the responses. */
 
-import { isErrorCode, RkvError } from '../../api/errors.js';
 import { fromRecorded, toRecorded } from '../../api/reply.js';
 import { LEASE, LINEARIZABLE, type ReadConsistency } from '../../api/request.js';
+import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
+import { isErrorCode, RkvError } from '../../common/errors.js';
 import { forEachInSteps, ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
 import type { PhaseTimes } from '../../common/trace.js';
@@ -32,7 +33,6 @@ import {
 } from '../../kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
 import { MAX_SCRIPT_BYTES, SOURCE_DIGEST_LENGTH, sourceId } from '../../kv/scripting/source.js';
-import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import { epoch, groupId } from '../../shard/ids.js';
 import { IncomingSources, OutgoingSources, type SourceCache } from './forwarded-sources.js';
 

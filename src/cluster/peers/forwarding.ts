@@ -1,9 +1,9 @@
 /** Forwarding of client requests to the node that leads their shard: both ends of the RPC. */
 
-import { RkvError } from '../../api/errors.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../api/limits.js';
 import { replyBytes, toRecorded } from '../../api/reply.js';
 import type { Clock } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { StepRunner } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
 import { Phase, type PhaseTimes, Trace } from '../../common/trace.js';

@@ -8,10 +8,10 @@
  * assertion.
  */
 import { assert } from '../../common/assert.js';
+import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { readValue, writeValue } from '../../kv/entry/value.js';
-import { ByteReader, ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { CallError, type Respond, type Transport } from '../../rpc/transport/transport.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { ErrorReporter } from '../error-reporter.js';

@@ -3,11 +3,11 @@
  * and every message goes to the live nodes that may have any. Delivery is at most once.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { newStepBudget, reusableGlob } from '../../api/glob.js';
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../../api/limits.js';
 import type { ChannelMessage } from '../../api/reply.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { NameSet } from '../../common/map-key.js';
 import type { StepRunner, Steps } from '../../common/steps.js';
 import { CommandError } from '../../kv/handler/errors.js';

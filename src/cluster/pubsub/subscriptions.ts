@@ -1,9 +1,9 @@
 /** The subscriptions of this node's clients. Loops over them are generators, for time slicing. */
 
-import { RkvError } from '../../api/errors.js';
 import { newStepBudget, reusableGlob, type StepBudget } from '../../api/glob.js';
 import type { ChannelMessage } from '../../api/reply.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { NameMap } from '../../common/map-key.js';
 import type { Steps } from '../../common/steps.js';
 import { type MemoryBudget, UserQuota } from '../../memory/budget.js';

@@ -1,9 +1,9 @@
 /** Caches the function libraries on the node that receives an FCALL. */
 
-import { RkvError } from '../../api/errors.js';
 import { isErrorReply, replyError } from '../../api/reply.js';
 import type { Clock } from '../../common/clock.js';
 import { formatInteger } from '../../common/decimal.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { FETCH_FUNCTIONS, type FetchedFunctions } from '../../kv/commands/functions.js';
 import type { FunctionLibrary } from '../../kv/handler/txn.js';

@@ -1,7 +1,7 @@
 /** Sends operations to the shards that currently own their buckets. */
 
-import { RkvError } from '../../api/errors.js';
 import { LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
+import { RkvError } from '../../common/errors.js';
 import { Semaphore } from '../../common/semaphore.js';
 import { forEachInSteps, runSliced, type StepRunner, type Steps } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';

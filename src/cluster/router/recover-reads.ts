@@ -1,8 +1,8 @@
 /** Recovers the read replies that a deduplication record omits. */
 
-import { RkvError } from '../../api/errors.js';
 import { isGroupResult, isOmitted, REPLY_LOST, type Result, replyOf } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
+import { RkvError } from '../../common/errors.js';
 import { replyChecksum } from '../../kv/entry/reply.js';
 import { membersOf, type Request } from '../../kv/request.js';
 import { mayWrite } from '../../kv/sessions/stored-result.js';

@@ -7,7 +7,6 @@
  * after the commit, and never for a discarded attempt. The request completes once they are delivered.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { MAX_REQUEST_BYTES } from '../../api/limits.js';
 import {
   type ChannelMessage,
@@ -21,6 +20,7 @@ import {
   type SingleResult,
 } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { mapKey } from '../../common/map-key.js';
 import { Semaphore } from '../../common/semaphore.js';
 import {

@@ -1,6 +1,6 @@
 /** Sends work that addresses a range of buckets to every shard in that range. */
 
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import type { Semaphore, SemaphoreLimits } from '../../common/semaphore.js';
 import { Phase } from '../../common/trace.js';
 import { isRequest, type ShardWork } from '../../kv/operation.js';

@@ -10,9 +10,9 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import { RkvError } from '../../api/errors.js';
 import { bulk, isErrorReply } from '../../api/reply.js';
 import { type Command, LINEARIZABLE } from '../../api/request.js';
+import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { arg } from '../../kv/commands/args.js';
 import { FETCH_SCRIPTS, type FetchedScripts } from '../../kv/commands/scripting.js';

@@ -5,10 +5,10 @@
  * caches of all nodes before the client gets its reply.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { MAX_REQUEST_BYTES } from '../../api/limits.js';
 import { isArrayReply, isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { type Command, LINEARIZABLE } from '../../api/request.js';
+import { RkvError } from '../../common/errors.js';
 import { arg } from '../../kv/commands/args.js';
 import { changesLibraries, isFunctionCall } from '../../kv/commands/functions.js';
 import { scriptKeyIndexes } from '../../kv/commands/scripting.js';

@@ -23,9 +23,9 @@
  *   is an idempotent operation (`#access`).
  */
 
-import { ERRORS, RkvError } from '../../api/errors.js';
 import { LINEARIZABLE, type RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
+import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase, type PhaseTimes } from '../../common/trace.js';
 import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/operation.js';

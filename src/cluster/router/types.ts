@@ -1,9 +1,9 @@
 /** The router's interface. */
 
-import type { RkvError } from '../../api/errors.js';
 import type { NameRange } from '../../api/key-range.js';
 import type { ErrorReply, KeyReport, Reply, ReplyPart } from '../../api/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
+import type { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';
 import type { ShardWork } from '../../kv/operation.js';

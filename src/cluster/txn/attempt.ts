@@ -19,8 +19,8 @@
  * @see docs/internals/transactions.md
  */
 
-import { toRkvError } from '../../api/errors.js';
 import { AssertionError } from '../../common/assert.js';
+import { toRkvError } from '../../common/errors.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
 import { OVER_BUDGET } from '../../kv/handler/budget.js';

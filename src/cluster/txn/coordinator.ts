@@ -6,10 +6,10 @@
  * @see docs/internals/transactions.md
  */
 
-import { RkvError, toRkvError } from '../../api/errors.js';
 import type { Result } from '../../api/reply.js';
 import { must } from '../../common/assert.js';
 import { sleep } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import { mapInSteps, runSliced } from '../../common/steps.js';
 import { Phase } from '../../common/trace.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';

@@ -22,10 +22,10 @@
  * @see docs/internals/transactions.md, "Group commit"
  */
 
-import { RkvError } from '../../api/errors.js';
 import { fromRecorded, isGroupResult, type Result } from '../../api/reply.js';
 import { isSameRequest, type RequestId } from '../../api/request.js';
 import { yieldToEventLoop } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { NameMap } from '../../common/map-key.js';
 import type { KeyLock } from '../../kv/participant/declared-locks.js';
 import {

@@ -17,11 +17,11 @@
  * @see docs/internals/transactions.md
  */
 
-import { RkvError } from '../../api/errors.js';
 import { errorReply } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { restoreRole } from '../../kv/evaluation/restore-access.js';

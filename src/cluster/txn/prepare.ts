@@ -4,10 +4,10 @@
  * @see docs/internals/transactions.md, "Operations" and "Identity"
  */
 
-import { RkvError } from '../../api/errors.js';
 import { fromRecorded, isGroupResult, type Result } from '../../api/reply.js';
 import { isSameRequest, type RequestId } from '../../api/request.js';
 import { must } from '../../common/assert.js';
+import { RkvError } from '../../common/errors.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { mutationBytes } from '../../kv/handler/source.js';
 import type { PrepareItem } from '../../kv/operation.js';

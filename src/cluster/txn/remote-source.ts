@@ -12,11 +12,11 @@
  * values of the following keys, or the siblings of a page.
  */
 
-import { toRkvError } from '../../api/errors.js';
 import { MAX_BATCH_BYTES } from '../../api/limits.js';
 import { isGroupResult } from '../../api/reply.js';
 import { must } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
+import { toRkvError } from '../../common/errors.js';
 import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import { type Budget, OVER_BUDGET } from '../../kv/handler/budget.js';

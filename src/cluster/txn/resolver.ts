@@ -5,9 +5,9 @@
  * @see docs/internals/transactions.md
  */
 
-import { RkvError } from '../../api/errors.js';
 import { assert } from '../../common/assert.js';
 import type { Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { BucketItem, OperationResults, WeightedItem } from '../../kv/operation.js';
 import type { ChunkLock, Intent } from '../../kv/participant/intent.js';

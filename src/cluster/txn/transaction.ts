@@ -5,10 +5,10 @@
  * @see docs/internals/transactions.md, "The retry loop"
  */
 
-import { ERRORS, RkvError } from '../../api/errors.js';
 import { type ErrorReply, errorReply, type Result } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
+import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { hasWritingScript } from '../../kv/participant/declared-locks.js';
 import { deadlineAfter } from '../router/deadline.js';

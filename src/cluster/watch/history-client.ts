@@ -1,8 +1,8 @@
 /** A node's requests to the watch histories of the shards. */
 
-import { RkvError } from '../../api/errors.js';
 import { MAX_NESTED_WATCH_PREFIXES, MAX_WATCH_SELECTORS } from '../../api/watch.js';
 import { yieldToEventLoop } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { HistoryPage } from '../../kv/watch/records.js';

@@ -1,11 +1,11 @@
 /** Resume tokens. A token is the complete state of a watcher, and names no node or shard. */
 
-import { RkvError } from '../../api/errors.js';
+import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import { fromByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
+import { RkvError } from '../../common/errors.js';
 import type { Progress } from '../../kv/watch/records.js';
 import { type SelectorId, selectorBuckets } from '../../kv/watch/selector.js';
-import { ByteReader, ByteWriter } from '../../rpc/codec/byte-codec.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 
 export interface Cursor extends BucketRange, Progress {}

@@ -4,7 +4,6 @@
  * @see docs/internals/watch.md
  */
 
-import { RkvError } from '../../api/errors.js';
 import { checkLength } from '../../api/request.js';
 import {
   MAX_WATCH_KEY_BYTES,
@@ -14,6 +13,7 @@ import {
   type WatchSource,
 } from '../../api/watch.js';
 import type { Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { SelectorId } from '../../kv/watch/selector.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';

@@ -4,10 +4,10 @@
  * @see docs/internals/watch.md
  */
 
-import { RkvError } from '../../api/errors.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import type { WatchKeyEvent, WatchMessage, WatchRequest } from '../../api/watch.js';
 import { fromByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import { changeBytes } from '../../kv/watch/history.js';
 import {

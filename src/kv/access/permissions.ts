@@ -7,12 +7,12 @@ import {
   CLUSTER_ADMIN,
   toSelectors,
 } from '../../api/acl-rules.js';
-import { RkvError } from '../../api/errors.js';
 import { literalPrefix, newStepBudget, reusableGlob, type StepBudget } from '../../api/glob.js';
 import { type NameRange, prefixEnd, prefixRange } from '../../api/key-range.js';
 import type { Grants } from '../../api/users.js';
 import { partitionPoint } from '../../common/binary-search.js';
 import { asBuffer, type ByteKey, toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { Access } from './access.js';
 import { REDIS } from './categories.js';

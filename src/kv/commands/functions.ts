@@ -3,10 +3,10 @@
  * cluster/router/function-cache.ts), so the call opens only its own keys.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { bulk, isErrorReply, mapReply, OK, type Reply, setReply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
+import { RkvError } from '../../common/errors.js';
 import { type Access, run, SCAN_ALL } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
 import { RDB_VERSIONS } from '../encodings/rdb-object.js';

@@ -3,10 +3,10 @@
  * is all-or-nothing, and sees expired data as alive. See docs/adr/0042-following-redis.md.
  */
 
-import { ERRORS } from '../../api/errors.js';
 import { PROBE_DATABASE } from '../../api/limits.js';
 import { bulk, isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
+import { ERRORS } from '../../common/errors.js';
 import { SCAN_ALL } from '../access/access.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError } from '../handler/errors.js';

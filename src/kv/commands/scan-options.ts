@@ -1,10 +1,10 @@
 /** The options of the SCAN family, and the scan over a collection's members. */
 
-import { RkvError } from '../../api/errors.js';
 import { glob } from '../../api/glob.js';
 import type { Reply } from '../../api/reply.js';
 import { type ByteKey, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { formatInteger } from '../../common/decimal.js';
+import { RkvError } from '../../common/errors.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Element, HASH, type Txn, ZSET } from '../handler/txn.js';
 import { decodePosition, MEMBERS_TO, memberText, positionName } from '../types/element-names.js';

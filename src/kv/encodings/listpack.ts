@@ -3,8 +3,9 @@
  * replaced in Redis 7.0, the zipmaps of Redis 2.4, and intsets. The decoders yield integers as decimal
  * text, and throw `BAD_FORMAT`.
  */
+
+import { ByteWriter } from '../../common/byte-codec.js';
 import { formatInteger } from '../../common/decimal.js';
-import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { RdbReader, wellFormed } from './rdb-strings.js';
 

@@ -10,8 +10,8 @@
  * @see docs/guide/migration.md#json-documents
  */
 import { MAX_VALUE_BYTES } from '../../api/limits.js';
+import { ByteWriter } from '../../common/byte-codec.js';
 import { toByteKey } from '../../common/bytes.js';
-import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { BAD_FORMAT, CommandError } from '../handler/errors.js';
 import { DOCUMENT_TOO_DEEP, DOCUMENT_TOO_LARGE } from '../json/editor.js';
 import { formatNumber } from '../json/format.js';

@@ -5,9 +5,9 @@
  * Decoded byte strings are views into the entry, which is immutable and owned by the log cache.
  */
 
+import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { epochMs } from '../../common/time.js';
 import type { ConfChange, ConfChangeSingle } from '../../raft/types.js';
-import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import { bucket, epoch, nodeId, replicaId, shardId } from '../../shard/ids.js';
 import type { ReplicaLocation } from '../../shard/members.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../shard/merge.js';

@@ -1,7 +1,7 @@
 /** Encoding of a tree's edits. */
 
+import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import type { Patch } from '../../common/bytes.js';
-import { type ByteReader, type ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import { insertedBytes, type TreeEdit } from '../../storage/tree/tree.js';
 
 // What an edit inserts.

@@ -3,7 +3,6 @@
  * version byte, then a tagged value. Decoded byte strings are views into the input.
  */
 
-import { isErrorCode } from '../../api/errors.js';
 import {
   type ChannelMessage,
   doubleReply,
@@ -24,9 +23,10 @@ import {
   type SingleResult,
   type TaggedReply,
 } from '../../api/reply.js';
+import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { crc32 } from '../../common/checksum.js';
+import { isErrorCode } from '../../common/errors.js';
 import { ITEMS_PER_STEP, type Steps } from '../../common/steps.js';
-import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import { UnknownEntryError } from './errors.js';
 
 const REPLY_VERSION = 2;

@@ -5,8 +5,8 @@
 
 import type { RequestId } from '../../api/request.js';
 import { assert } from '../../common/assert.js';
+import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { epochMs } from '../../common/time.js';
-import { type ByteReader, type ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 
 export const SESSION_BYTES = 16;
 

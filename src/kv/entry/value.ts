@@ -9,7 +9,7 @@
  */
 
 import { isResult, type RecordedResult } from '../../api/reply.js';
-import { type ByteReader, type ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
+import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { readRecorded, writeReply } from './reply.js';
 
 // Scalars and a request's `Result` start with the tag that the reply encoding gives them.

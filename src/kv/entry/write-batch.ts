@@ -1,9 +1,9 @@
 /** Encoding of write batches. */
 
 import { replyBytes } from '../../api/reply.js';
+import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { EMPTY_BYTES, type Patch } from '../../common/bytes.js';
 import { type EpochMs, epochMs } from '../../common/time.js';
-import { type ByteReader, type ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import { revision } from '../../shard/ids.js';
 import {
   byte,

@@ -12,12 +12,12 @@
  * `onApplied`.
  */
 
-import { ERRORS, type ErrorCode } from '../../api/errors.js';
 import { MAX_BATCH_BYTES } from '../../api/limits.js';
 import { fromRecorded, OK, type RecordedResult, type Result, toRecorded } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import { MAX_NESTED_WATCH_PREFIXES } from '../../api/watch.js';
 import { unreachable } from '../../common/assert.js';
+import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import type { EpochMs } from '../../common/time.js';
 import { contains, hasAllBuckets } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';

@@ -8,9 +8,9 @@
  * only buffered.
  */
 
-import { toRkvError } from '../../api/errors.js';
 import { replyError } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
+import { toRkvError } from '../../common/errors.js';
 import type { RunCommand } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';

@@ -1,6 +1,5 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
 
-import { needsClusterVersion } from '../../api/errors.js';
 import type { NameRange } from '../../api/key-range.js';
 import {
   bulk,
@@ -17,6 +16,7 @@ import {
 } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { needsClusterVersion } from '../../common/errors.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import type { EpochMs } from '../../common/time.js';

@@ -1,8 +1,8 @@
 /** The exceptions that end a command or a transaction, with Redis's error texts. */
 
-import { ERRORS, type ErrorCode } from '../../api/errors.js';
 import { MAX_MEMBER_BYTES } from '../../api/limits.js';
 import { type ErrorReply, errorReply } from '../../api/reply.js';
+import { ERRORS, type ErrorCode } from '../../common/errors.js';
 
 /**
  * Fails one command and rolls back its writes. An enclosing transaction continues. This is the only

@@ -6,9 +6,9 @@
 
 import { fromRecorded, type Result, replyBytes, toRecorded } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
+import { ByteWriter } from '../../common/byte-codec.js';
 import { type ByteKey, fromByteKey, type Patch } from '../../common/bytes.js';
 import { type EpochMs, epochMs } from '../../common/time.js';
-import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { type Revision, revision } from '../../shard/ids.js';
 import { keyBucket } from '../../shard/slot.js';
 import {

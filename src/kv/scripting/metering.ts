@@ -6,7 +6,7 @@
  * @see WebAssembly Core Specification 2.0, chapter 5 (binary format)
  */
 import { assert } from '../../common/assert.js';
-import { ByteReader } from '../../rpc/codec/byte-codec.js';
+import { ByteReader } from '../../common/byte-codec.js';
 import { NO_RESULT, OP } from './opcodes.js';
 
 const HEADER_BYTES = 8;

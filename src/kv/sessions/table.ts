@@ -11,10 +11,10 @@
 import TinyQueue from 'tinyqueue';
 import { type RecordedResult, replyBytes } from '../../api/reply.js';
 import { assert } from '../../common/assert.js';
+import { MalformedRecord } from '../../common/byte-codec.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { decodeUint, encodeUint } from '../../common/integers.js';
 import { type EpochMs, epochMs } from '../../common/time.js';
-import { MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import { decode, encode, layout, struct, uint } from '../../storage/layout.js';
 import type { ShardState, TableRecord } from '../../storage/store/types.js';
 import { UnknownEntryError } from '../entry/errors.js';

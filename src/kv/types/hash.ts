@@ -8,11 +8,11 @@
  */
 
 import { MAX_FIELD_AND_VALUE_BYTES, MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
+import { ByteReader, ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { mapKey } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
-import { ByteReader, ByteWriter, sizeOfVarint } from '../../rpc/codec/byte-codec.js';
 import { weightOf } from '../../storage/store/expiry-index.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
 import { toClusterTime, toUnixTime } from '../commands/expiry.js';

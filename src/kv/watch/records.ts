@@ -1,7 +1,7 @@
 /** The records of the `history` table, and the positions that order them. */
 
+import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import type { ByteKey } from '../../common/bytes.js';
-import { ByteReader, ByteWriter } from '../../rpc/codec/byte-codec.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';
 import { readValue, writeValue } from '../entry/value.js';

@@ -13,7 +13,7 @@
  * @see Raft dissertation, section 6.4
  */
 
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import type { ReadResult } from '../../kv/evaluation/shard-source.js';

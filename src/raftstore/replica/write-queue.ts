@@ -26,10 +26,10 @@
  * A queue serves one term and one state machine, and is then closed with everything in it.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { replyBytes } from '../../api/reply.js';
 import { assert } from '../../common/assert.js';
 import { toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { NameSet } from '../../common/map-key.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';

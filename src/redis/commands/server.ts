@@ -3,10 +3,10 @@
  * that rkv rejects.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { JSON_MODULE } from '../../api/info.js';
 import { isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { parseInteger } from '../../common/decimal.js';
+import { RkvError } from '../../common/errors.js';
 import { integerArg } from '../../kv/commands/args.js';
 import type { Args } from '../../kv/commands/spec.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';

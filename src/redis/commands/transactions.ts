@@ -5,11 +5,11 @@
  */
 
 import { createHash } from 'node:crypto';
-import { RkvError } from '../../api/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../api/limits.js';
 import { isArrayReply, isErrorReply, OK, type Reply, unwrapReply } from '../../api/reply.js';
 import { requestBytes } from '../../api/request.js';
 import { copyBytes, toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { NameMap } from '../../common/map-key.js';
 import {
   forEachInSteps,

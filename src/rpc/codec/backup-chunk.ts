@@ -1,6 +1,5 @@
 /** A chunk is the unit in which a backup is read, stored and restored: some keys of one bucket. */
 
-import { RkvError } from '../../api/errors.js';
 import {
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
@@ -10,10 +9,11 @@ import {
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
 } from '../../api/limits.js';
+import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import type { EpochMs } from '../../common/time.js';
 import { keyBucket } from '../../shard/slot.js';
-import { ByteReader, ByteWriter } from './byte-codec.js';
 
 /** A string, or a collection with some of its elements. Times are in cluster time. */
 export interface BackupKey {

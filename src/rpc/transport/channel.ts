@@ -14,7 +14,7 @@ import {
   type ServiceDefinition,
   status,
 } from '@grpc/grpc-js';
-import { listenError } from '../../api/errors.js';
+import { listenError } from '../../common/errors.js';
 import { type Listener, listen, plaintext } from '../../common/listener.js';
 import { joinCodec } from '../codec/peer-codec.js';
 import { passThrough } from '../codec/wire.js';

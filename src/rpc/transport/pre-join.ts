@@ -1,9 +1,9 @@
 import { isIPv6 } from 'node:net';
 import { Client, type ServiceError, status } from '@grpc/grpc-js';
-import { RkvError } from '../../api/errors.js';
 import { findTlsError } from '../../api/tls.js';
 import { raceTimeout } from '../../common/abort.js';
 import { splitAddress } from '../../common/address.js';
+import { RkvError } from '../../common/errors.js';
 import { type HostResolver, hostResolver } from '../../common/host-resolver.js';
 import { joinCodec } from '../codec/peer-codec.js';
 import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';

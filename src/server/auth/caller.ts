@@ -1,9 +1,9 @@
 /** The identity behind a request, and the authorization check that all APIs call. */
 
-import { RkvError } from '../../api/errors.js';
 import type { NameRange } from '../../api/key-range.js';
 import { DEFAULT_USER, type Grants } from '../../api/users.js';
 import type { Authority, Routed } from '../../cluster/router/types.js';
+import { RkvError } from '../../common/errors.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import { type Access, run, scanPrefix } from '../../kv/access/access.js';
 import { REDIS } from '../../kv/access/categories.js';

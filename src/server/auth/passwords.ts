@@ -1,8 +1,8 @@
 /** Password hashing with scrypt (RFC 7914). */
 import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
-import { RkvError } from '../../api/errors.js';
 import { MAX_PASSWORD_BYTES } from '../../api/users.js';
+import { RkvError } from '../../common/errors.js';
 import { FairQueue } from '../fair-queue.js';
 
 /** 32 MiB and roughly 100 ms per hash. The prefix records this, so that it can be raised. */

@@ -1,7 +1,7 @@
 /** The access level of each HTTP route and RPC. Access is denied by default. */
 
 import { adminCommand, BACKUP, CLUSTER_ADMIN } from '../../api/acl-rules.js';
-import type { RkvError } from '../../api/errors.js';
+import type { RkvError } from '../../common/errors.js';
 import { run } from '../../kv/access/access.js';
 import { FETCH_FUNCTIONS } from '../../kv/commands/functions.js';
 import { FETCH_SCRIPTS } from '../../kv/commands/scripting.js';

@@ -3,7 +3,6 @@
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { type CommandRuleCheck, parseSelector } from '../../api/acl-rules.js';
-import { RkvError } from '../../api/errors.js';
 import {
   ADMIN_USER,
   ALL_GRANTS,
@@ -18,6 +17,7 @@ import {
 } from '../../api/users.js';
 import type { MetaReply, UserTable } from '../../cluster/metadata/cluster-metadata.js';
 import type { UserUpdate } from '../../cluster/metadata/commands.js';
+import { RkvError } from '../../common/errors.js';
 import type { Caller } from './caller.js';
 import { isPasswordHash, type PasswordHasher } from './passwords.js';
 

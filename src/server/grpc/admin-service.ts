@@ -2,11 +2,11 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { parseBalanceAction } from '../../api/balance.js';
-import { RkvError } from '../../api/errors.js';
 import { parseStartJobRequest } from '../../api/jobs.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Topology } from '../../api/status.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { ADMIN_METHODS, adminMethod, type UnaryMethod } from '../../rpc/codec/client/admin.js';
 import { type Admin, commandOwner, visibleStatus } from '../admin.js';
 import type { Caller } from '../auth/caller.js';

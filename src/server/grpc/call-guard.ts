@@ -14,8 +14,8 @@ import {
   type ServerMethodDefinition,
   status,
 } from '@grpc/grpc-js';
-import { RkvError } from '../../api/errors.js';
 import type { Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { NOT_LOGGED_IN } from '../auth/access-control.js';
 import type { Connection } from './connections.js';

@@ -7,10 +7,10 @@
  */
 import type { Http2Session, ServerHttp2Session, Settings } from 'node:http2';
 import type { Socket } from 'node:net';
-import type { RkvError } from '../../api/errors.js';
 import { STREAMS_PER_CONNECTION } from '../../api/limits.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import type { Timer } from '../../common/clock.js';
+import type { RkvError } from '../../common/errors.js';
 import { peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import type { LoginCache } from '../auth/access-control.js';

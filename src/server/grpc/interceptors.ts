@@ -1,7 +1,7 @@
 /** The gRPC server's interceptors, which observe and authorize calls. */
 
 import { ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js';
-import type { RkvError } from '../../api/errors.js';
+import type { RkvError } from '../../common/errors.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
 import { recordRequest } from '../api.js';

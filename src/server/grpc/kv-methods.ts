@@ -1,11 +1,11 @@
 /** Implements the typed RPCs of proto/kv.proto. */
 
 import { COMPARE_OPERATORS, type TxnOperationResult } from '../../api/conditional-txn.js';
-import { RkvError } from '../../api/errors.js';
 import type { ScanParameters } from '../../api/kv-calls.js';
 import type { KeyedValue, StoredValue } from '../../api/kv-json.js';
 import { ITEM_OVERHEAD_BYTES } from '../../api/reply.js';
 import type { Requester } from '../../cluster/router/types.js';
+import { RkvError } from '../../common/errors.js';
 import { READ_MODES } from '../../rpc/codec/client/request.js';
 import { rkv } from '../../rpc/codec/generated/client.js';
 import type { Caller } from '../auth/caller.js';

@@ -1,8 +1,8 @@
 /** Adapts async functions and generators to gRPC methods, with rkv's error reporting. */
 import type { Server, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js';
-import { RkvError } from '../../api/errors.js';
 import type { Requester } from '../../cluster/router/types.js';
 import { asBuffer } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { ADMIN_METHODS } from '../../rpc/codec/client/admin.js';
 import { Reader } from '../../rpc/codec/generated/runtime.js';
 import { type Decodable, encode, passThrough } from '../../rpc/codec/wire.js';

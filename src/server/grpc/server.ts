@@ -1,10 +1,10 @@
 /** The gRPC server: the Kv and Admin services, health and reflection. */
 
 import { Server, type ServerDuplexStream, status } from '@grpc/grpc-js';
-import { listenError } from '../../api/errors.js';
 import { raceTimeout } from '../../common/abort.js';
 import { withPort } from '../../common/address.js';
 import { pollUntil } from '../../common/clock.js';
+import { listenError } from '../../common/errors.js';
 import { listenForClients, plaintext } from '../../common/listener.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';

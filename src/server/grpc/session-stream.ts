@@ -8,10 +8,10 @@
  * Arguments are views into the frame. The router must copy any that it keeps after replying.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { isErrorReply } from '../../api/reply.js';
 import { type Command, checkRequestSize, type RequestId, requestBytes } from '../../api/request.js';
 import type { Topology } from '../../api/status.js';
+import { RkvError } from '../../common/errors.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
 import { Phase, Trace } from '../../common/trace.js';

@@ -1,6 +1,6 @@
 /** Reports rkv's errors as gRPC statuses. */
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
-import { RkvError, toRkvError } from '../../api/errors.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import { ERROR_TRAILER } from '../../rpc/codec/client/admin.js';
 import { encodeError } from '../../rpc/codec/client/error.js';
 import { apiStatus } from '../api.js';

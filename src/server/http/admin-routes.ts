@@ -3,10 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { type Static, type TSchema, Type } from '@sinclair/typebox';
 import { CLIENT_ORDERS, CLIENT_TYPES } from '../../api/diagnostics.js';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { isFinished, type JobRequest, parseStartJobRequest, splitRequest } from '../../api/jobs.js';
 import { drainSurplusNodes, type ResizeAdmin, releaseSurplusNodes } from '../../api/resize.js';
 import { MAX_STALL_MS, writeBackup } from '../../cluster/backup/backup-stream.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import { commandOwner, visibleStatus } from '../admin.js';
 import {
   type App,

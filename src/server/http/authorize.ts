@@ -5,8 +5,8 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
+import { RkvError } from '../../common/errors.js';
 import { peerAddress } from '../../common/listener.js';
 import type { AccessControl } from '../auth/access-control.js';
 import type { Caller } from '../auth/caller.js';

@@ -4,8 +4,8 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import { RkvError } from '../../api/errors.js';
 import { MAX_TXN_ITEMS } from '../../api/limits.js';
+import { RkvError } from '../../common/errors.js';
 import type { Steps } from '../../common/steps.js';
 
 /** The text that one step handles. */

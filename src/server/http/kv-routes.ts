@@ -4,7 +4,6 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { type Static, Type } from '@sinclair/typebox';
 import type { FastifyRequest } from 'fastify';
 import { COMPARE_OPERATORS, operationJson } from '../../api/conditional-txn.js';
-import { RkvError } from '../../api/errors.js';
 import {
   bytesField,
   decodeBytesField,
@@ -18,6 +17,7 @@ import {
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { peerAddress } from '../../common/listener.js';
 import { READ_MODES } from '../../rpc/codec/client/request.js';
 import { type CallContext, type Condition, MAX_BATCH_KEYS, toReadMode } from '../kv-service.js';

@@ -1,7 +1,7 @@
 /** The health checks, the Prometheus endpoint and the history behind the dashboard's charts. */
 import { Type } from '@sinclair/typebox';
 import { Registry } from 'prom-client';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { LatencyHistogram } from '../../common/metrics.js';
 import type { MetricSources } from '../metrics/definitions.js';
 import { renderMetrics, sampleEventLoop } from '../metrics/exporter.js';

@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';
-import { type ErrorCode, RkvError, toRkvError } from '../../api/errors.js';
+import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
 import { apiStatus } from '../api.js';
 import { isUpstashUrl } from './url.js';
 

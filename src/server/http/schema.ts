@@ -8,7 +8,7 @@ import type {
   FastifySchemaCompiler,
   FastifyTypeProvider,
 } from 'fastify';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { parseDurationFlag } from '../../config/units.js';
 import { PROBLEM_TYPE } from './problem.js';
 import type { HttpLimits } from './types.js';

@@ -1,8 +1,8 @@
 /** Decodes URLs as bytes. Fastify assumes UTF-8, but keys are arbitrary byte strings. */
 import type { IncomingMessage } from 'node:http';
 import { parse } from 'node:querystring';
-import { RkvError } from '../../api/errors.js';
 import { UPSTASH_PATH } from '../../api/upstash.js';
+import { RkvError } from '../../common/errors.js';
 
 const UPSTASH_URL = new RegExp(`^${UPSTASH_PATH}(?:/([^?]*))?(?:\\?(.*))?$`);
 /** A URL is split in one step. */

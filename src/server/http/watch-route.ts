@@ -2,9 +2,9 @@
 
 import { once } from 'node:events';
 import { Type } from '@sinclair/typebox';
-import { RkvError, toRkvError, withResumeToken } from '../../api/errors.js';
 import { watchMessageJson } from '../../api/kv-json.js';
 import type { WatchMessage } from '../../api/watch.js';
+import { RkvError, toRkvError, withResumeToken } from '../../common/errors.js';
 import { apiStatus } from '../api.js';
 import { overloaded } from './flow-control.js';
 import { WriteQuery } from './kv-routes.js';

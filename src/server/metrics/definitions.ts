@@ -1,7 +1,6 @@
 /** Every exported metric and how to read it. docs/reference/metrics.md is generated from this. */
 
 import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
-import { ERRORS } from '../../api/errors.js';
 import { JOB_KIND_NAMES, JOB_STATES } from '../../api/jobs.js';
 import { FINDING_SEVERITY, type Finding, type MemoryStatus } from '../../api/status.js';
 import type { ClusterContext } from '../../cluster/context.js';
@@ -9,6 +8,7 @@ import { MAX_FINISHED_JOBS } from '../../cluster/jobs/job-lifecycle.js';
 import { maxPointAgeMs } from '../../cluster/status/backup-findings.js';
 import { hasOnlineRestore, importAppliedUntil } from '../../cluster/status/checkpoints.js';
 import { type LongCommands, PHASES } from '../../cluster/txn/long/long-commands.js';
+import { ERRORS } from '../../common/errors.js';
 import {
   API_NAMES,
   type ApiMetrics,

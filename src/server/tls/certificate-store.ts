@@ -16,7 +16,6 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { RkvError } from '../../api/errors.js';
 import {
   describeVerifyError,
   MIN_TLS_VERSION,
@@ -26,6 +25,7 @@ import {
 } from '../../api/tls.js';
 import { must } from '../../common/assert.js';
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { HAS_FILE_MODES } from '../../common/platform.js';
 import type { Options } from '../../config/options.js';

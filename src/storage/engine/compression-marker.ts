@@ -7,8 +7,8 @@
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RkvError } from '../../api/errors.js';
 import { syncDirectory } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
 import type { LevelBinary } from './level-binary.js';
 
 const MARKER = 'COMPRESSED';

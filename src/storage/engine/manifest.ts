@@ -15,7 +15,7 @@ import {
   rmSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { ByteReader, MalformedRecord } from '../../rpc/codec/byte-codec.js';
+import { ByteReader, MalformedRecord } from '../../common/byte-codec.js';
 
 /** Records are split into fragments that never cross a block boundary. */
 const BLOCK_BYTES = 32 * 1024;

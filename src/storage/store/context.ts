@@ -1,7 +1,7 @@
 /** State shared by the components of the store, per node and per shard. */
 
-import { RkvError } from '../../api/errors.js';
 import type { Clock } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { GroupId, StoragePrefix } from '../../shard/ids.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { isReadFailure } from '../engine/read-errors.js';

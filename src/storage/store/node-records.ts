@@ -4,7 +4,7 @@
  * The scrubber's position is an exception: without it, the scrubber starts over.
  */
 
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { getUint56 } from '../../common/integers.js';
 import type { Descriptor } from '../../shard/descriptor.js';
 import type { GroupId, StoragePrefix } from '../../shard/ids.js';

@@ -3,9 +3,9 @@
  * collection, and provides a `ShardState` for each replica.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { SLICE_MS } from '../../common/steps.js';
 import type { EntryId } from '../../raft/types.js';
 import type { Descriptor, Span } from '../../shard/descriptor.js';

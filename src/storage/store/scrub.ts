@@ -4,8 +4,8 @@
  * that a small replica needs few reads.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { type Clock, sleep, yieldToEventLoop } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { BucketRange, Descriptor, Span } from '../../shard/descriptor.js';
 import type { GroupId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';

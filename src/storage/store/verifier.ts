@@ -4,9 +4,9 @@
  * records.
  */
 
+import { MalformedRecord } from '../../common/byte-codec.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { DIGEST_MODULUS, digestPlus, mix32 } from '../../common/integers.js';
-import { MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import {
   decodePage,

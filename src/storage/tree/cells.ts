@@ -12,10 +12,11 @@
  * Pages are searched and edited in this form, like Redis's listpacks. One string takes a quarter of
  * the memory of an object per cell, and is read and stored without conversion.
  */
+
+import { ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
-import { ByteWriter, sizeOfVarint } from '../../rpc/codec/byte-codec.js';
 
 export const PAGE_ID_BYTES = 6;
 const SIZE_BYTES = 4;

@@ -4,10 +4,10 @@
  * @see docs/internals/collections.md
  */
 
+import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint } from '../../common/integers.js';
-import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import {
   CellCursor,
   cellChecksum,

@@ -1,8 +1,8 @@
 /** The layout of a segment file: its name, its header and its frames. `records.ts` encodes payloads. */
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
+import { readU64, writeU64 } from '../../common/byte-codec.js';
 import { crc32 } from '../../common/checksum.js';
-import { readU64, writeU64 } from '../../rpc/codec/byte-codec.js';
 import { LogCorruption, LogMismatch } from './log.js';
 
 // Segment file names and headers. The header's random salt seeds every frame checksum in the

@@ -3,8 +3,8 @@
  * the high bit of its kind set, which lets replay discard incomplete batches.
  */
 import { unreachable } from '../../common/assert.js';
+import { ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import type { EntryKind, EntryMeta } from '../../raft/types.js';
-import { ByteReader, type ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import {
   groupId,
   type LogIndex,

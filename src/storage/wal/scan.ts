@@ -14,7 +14,7 @@
 
 import path from 'node:path';
 import { unreachable } from '../../common/assert.js';
-import { MalformedRecord } from '../../rpc/codec/byte-codec.js';
+import { MalformedRecord } from '../../common/byte-codec.js';
 import type { EntryRef, FrameRef, SegmentRef } from './entry-index.js';
 import {
   decodeSegmentHeader,

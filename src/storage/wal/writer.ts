@@ -8,9 +8,9 @@
  */
 import { Arena } from '../../common/arena.js';
 import { must, unreachable } from '../../common/assert.js';
+import { ByteWriter } from '../../common/byte-codec.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import type { LatencyHistogram } from '../../common/metrics.js';
-import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import type { EntryRef, FrameRef } from './entry-index.js';
 import { FRAME_HEADER_BYTES, writeFrameHeader } from './format.js';
 import { type LogFs, writeAll } from './fs.js';

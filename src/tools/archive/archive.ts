@@ -1,8 +1,8 @@
 /** The objects of an archive. See docs/internals/archive.md#layout. */
 import type { FeedVersion } from '../../api/archive.js';
 import type { BackupManifest } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { BackupReader } from '../../cluster/backup/backup-stream.js';
+import { RkvError } from '../../common/errors.js';
 import type { Destination } from './destination.js';
 import {
   ARCHIVE_FORMAT,

@@ -6,13 +6,13 @@
  */
 import type { FeedVersion, Mark } from '../../api/archive.js';
 import type { OpenedBackup } from '../../api/backup.js';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { FULL_REPLY_BYTES } from '../../cluster/backup/archive-service.js';
 import { writeBackup } from '../../cluster/backup/backup-stream.js';
 import { readRecords } from '../../cluster/backup/change-record.js';
 import { Position } from '../../cluster/backup/position.js';
 import { Backoff } from '../../common/backoff.js';
 import { sleep } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import { type ChainOutline, feedOf, isReadable } from './chain-outline.js';
 import { ChainWriter } from './chain-writer.js';
 import { type ArchiverContext, CALL_TIMEOUT_MS, toCurable } from './context.js';

@@ -1,7 +1,8 @@
 /** Numbers a chain's items and finds its points, in the same way for the archiver and for a restore. */
-import { RkvError } from '../../api/errors.js';
+
 import { type ChangeRecord, decodeSummaries } from '../../cluster/backup/change-record.js';
 import { Position } from '../../cluster/backup/position.js';
+import { RkvError } from '../../common/errors.js';
 import type {
   ChainState,
   FlushPart,

@@ -1,5 +1,5 @@
 /** What a listing and the first and last segment tell about each chain. The segments in between are not read. */
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { type Archive, type ChainFiles, toDamage } from './archive.js';
 import type { Segment, SegmentHeader } from './segment.js';
 

@@ -2,7 +2,7 @@
 import type { FeedVersion, Mark } from '../../api/archive.js';
 import type { BackupManifest } from '../../api/backup.js';
 import type { ChangeRecord } from '../../cluster/backup/change-record.js';
-import { ByteWriter } from '../../rpc/codec/byte-codec.js';
+import { ByteWriter } from '../../common/byte-codec.js';
 import { ChainCursor } from './chain-cursor.js';
 import { toPointGap } from './point-gaps.js';
 import {

@@ -1,7 +1,8 @@
 /** What the parts of the archiver share. */
-import { type RkvError, toRkvError } from '../../api/errors.js';
+
 import type { AdminClient } from '../../client/admin.js';
 import type { Clock } from '../../common/clock.js';
+import { type RkvError, toRkvError } from '../../common/errors.js';
 import type { Archive } from './archive.js';
 import type { OnEvent } from './events.js';
 

@@ -2,8 +2,8 @@
 import { createReadStream } from 'node:fs';
 import { type FileHandle, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { RkvError } from '../../api/errors.js';
 import { syncDirectory } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
 import { createOutputFile, fileError, isPartialFile } from '../output-file.js';
 import type { Destination, StoredObject } from './destination.js';
 

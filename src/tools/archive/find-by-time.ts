@@ -20,7 +20,7 @@
  * @see docs/internals/archive.md#choosing-a-point
  */
 import { extraPointAgeMs } from '../../api/archive.js';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { type Archive, missingFull, toDamage } from './archive.js';
 import { type ChainOutline, feedOf, isReadable, type ReadableChain } from './chain-outline.js';
 import {

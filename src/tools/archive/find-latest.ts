@@ -1,5 +1,5 @@
 /** Chooses the latest point. It goes by the order of the changes, since their Unix times may be wrong. */
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { type Archive, missingFull } from './archive.js';
 import { type ChainOutline, feedOf, isReadable, type ReadableChain } from './chain-outline.js';
 import { type FoundPoint, lastPointClusterTime, searchChain } from './chain-search.js';

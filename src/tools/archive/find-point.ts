@@ -1,6 +1,7 @@
 /** Chooses the point to restore, and reads the changes that lead to it. */
-import { RkvError } from '../../api/errors.js';
+
 import { type ChangeBatch, decodeBatches } from '../../cluster/backup/change-record.js';
+import { RkvError } from '../../common/errors.js';
 import { type Archive, missingFull } from './archive.js';
 import { ChainCursor } from './chain-cursor.js';
 import { isPresent, readOutlines } from './chain-outline.js';

@@ -4,11 +4,12 @@
  *
  * @see docs/internals/archive.md#the-history-of-a-key
  */
-import { RkvError } from '../../api/errors.js';
+
 import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { decodeBatches } from '../../cluster/backup/change-record.js';
 import { Position } from '../../cluster/backup/position.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import type { KeyWrite } from '../../kv/entry/types.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';

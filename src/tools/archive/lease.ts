@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { ARCHIVE_LEASE_MS, type FeedVersion, type RenewArchiveRequest } from '../../api/archive.js';
-import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
 import { type PeriodicTask, repeat, sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { type ArchiverContext, CALL_TIMEOUT_MS, toCurable } from './context.js';
 import { FailureReporter } from './events.js';
 

@@ -1,5 +1,5 @@
 /** Summarizes an archive from the headers of a few segments. `verifyChain` reads everything. */
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { overlaps } from '../../kv/watch/selector.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
 import { type ChainOutline, isPresent, readOutlines } from './chain-outline.js';

@@ -18,8 +18,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { ARCHIVE_LEASE_MS, type FeedVersion } from '../../api/archive.js';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { type PeriodicTask, pollUntil, repeat, sleep } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Heartbeat } from './archive.js';
 import { type ChainOutline, isPresent, readOutlines } from './chain-outline.js';
 import type { ArchiverContext } from './context.js';

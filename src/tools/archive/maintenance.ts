@@ -5,8 +5,8 @@
  * @see docs/internals/archive.md#verification
  */
 import { MAX_DAMAGE_LENGTH } from '../../api/archive.js';
-import { toRkvError } from '../../api/errors.js';
 import { Backoff } from '../../common/backoff.js';
+import { toRkvError } from '../../common/errors.js';
 import { type ChainDamage, type ChainFiles, missingFull } from './archive.js';
 import { type ChainOutline, readOutlines } from './chain-outline.js';
 import type { ArchiverContext } from './context.js';

@@ -1,6 +1,6 @@
 /** Decides when to take a mark, and how long it may pause writes. See docs/internals/archive.md#points. */
 import { MAX_MARK_PAUSE_MS, type Mark } from '../../api/archive.js';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { type ArchiverContext, CALL_TIMEOUT_MS, toCurable } from './context.js';
 import { FailureReporter } from './events.js';
 

@@ -1,5 +1,5 @@
 /** Suggests another point when the requested one cannot be restored. */
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import type { Archive } from './archive.js';
 import { readOutlines } from './chain-outline.js';
 import { searchChain } from './chain-search.js';

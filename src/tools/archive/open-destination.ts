@@ -1,6 +1,6 @@
 /** Chooses the `Destination` for a location on the command line. */
 import { stat } from 'node:fs/promises';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import type { Destination, DestinationOptions } from './destination.js';
 import { DirectoryDestination } from './directory-destination.js';
 

@@ -1,12 +1,12 @@
 /** Rebuilds a chain's states in a scratch store. See docs/internals/archive.md#restore. */
 import { createHash } from 'node:crypto';
 import type { BackupManifest } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import type { ChangeBatch } from '../../cluster/backup/change-record.js';
 import { readChunks } from '../../cluster/backup/read-chunks.js';
 import { initialDescriptor } from '../../cluster/membership/initial-groups.js';
 import { must } from '../../common/assert.js';
 import { sleep, systemClock, yieldToEventLoop } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import { applyBatches } from '../../kv/apply.js';
 import type { KeyWrite, TreeWrite, WriteBatch } from '../../kv/entry/types.js';
 import { STRING } from '../../kv/handler/txn.js';

@@ -5,7 +5,7 @@
  * would not do, and neither would cluster time. If a single node and its archiver boot with their clock
  * a month ahead, both of those call every chain a month old. The uptime cannot jump.
  */
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { SHRINK_FACTOR } from '../backup/prune.js';
 import { type Archive, type ChainFiles, toDamage } from './archive.js';
 import type { ChainOutline } from './chain-outline.js';

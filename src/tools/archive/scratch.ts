@@ -1,7 +1,7 @@
 /** Temporary disk space for a replay. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { MIB } from '../../config/units.js';
 import { openLevelStore } from '../../storage/engine/level-store.js';
 import {

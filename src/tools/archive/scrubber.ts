@@ -1,6 +1,7 @@
 /** Verifies chains for the archiver: at a bounded rate, and without mistaking one bad read for damage. */
-import { RkvError } from '../../api/errors.js';
+
 import { type Clock, sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { Archive, ChainDamage, ChainFiles } from './archive.js';
 import { isPresent } from './chain-outline.js';
 import { type ChainVerdict, describeDamage, verifyChain } from './verify.js';

@@ -4,9 +4,9 @@ import { promisify } from 'node:util';
 import { constants, deflate, inflate } from 'node:zlib';
 import type { FeedVersion } from '../../api/archive.js';
 import type { BackupManifest, RangeRevision } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { type ChangeRecord, readRecord } from '../../cluster/backup/change-record.js';
-import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
+import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
+import { RkvError } from '../../common/errors.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 
 /** A state that can be restored. */

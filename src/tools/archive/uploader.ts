@@ -1,7 +1,8 @@
 /** Uploads segments in order, and retries each for as long as the destination fails. */
-import { RkvError, toRkvError } from '../../api/errors.js';
+
 import { Backoff } from '../../common/backoff.js';
 import { sleep } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import type { ArchiverContext } from './context.js';
 import { FailureReporter } from './events.js';
 import { decodeSegment, type SegmentHeader } from './segment.js';

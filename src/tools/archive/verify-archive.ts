@@ -1,6 +1,6 @@
 /** Checks all chains of an archive, and tells damage from a full backup that never finished. */
 import { extraPointAgeMs } from '../../api/archive.js';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
 import { isPresent, readOutlines } from './chain-outline.js';
 import { lastPointClusterTime } from './chain-search.js';

@@ -1,7 +1,7 @@
 /** Checks a chain without a cluster. */
 import { isDeepStrictEqual } from 'node:util';
-import { RkvError } from '../../api/errors.js';
 import { decodeBatches } from '../../cluster/backup/change-record.js';
+import { RkvError } from '../../common/errors.js';
 import { parseChunk } from '../../rpc/codec/backup-chunk.js';
 import { hasRestoreCheckpoint, readChunks } from '../backup/backup.js';
 import { type Archive, type ChainFiles, toDamage } from './archive.js';

@@ -5,7 +5,6 @@ import {
   RESTORE_PROGRESS_KEY,
   revisionAfterRollback,
 } from '../../api/backup.js';
-import { needsClusterVersion, RkvError } from '../../api/errors.js';
 import { MAX_USER_DATABASE, PROBE_DATABASE } from '../../api/limits.js';
 import type { AdminClient } from '../../client/admin.js';
 import {
@@ -15,6 +14,7 @@ import {
   writeBackup,
 } from '../../cluster/backup/backup-stream.js';
 import { systemClock } from '../../common/clock.js';
+import { needsClusterVersion, RkvError } from '../../common/errors.js';
 import {
   filterSources,
   isFunctionStore,

@@ -1,8 +1,9 @@
 /** Decodes a backup's keys, which are in their stored form, into the importer's write plans. */
-import { RkvError } from '../../api/errors.js';
+
 import { bytesField, formatTimestamp } from '../../api/kv-json.js';
 import type { Command } from '../../api/request.js';
 import { asBuffer, fromByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { clampTime } from '../../kv/commands/expiry.js';
 import {
   type Element,

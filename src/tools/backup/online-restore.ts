@@ -4,11 +4,12 @@
  *
  * @see docs/internals/backup.md
  */
-import { RkvError } from '../../api/errors.js';
+
 import { bytesField } from '../../api/kv-json.js';
 import type { Command } from '../../api/request.js';
 import { isLock } from '../../client/lock.js';
 import { asBuffer, fromByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { STRING } from '../../kv/handler/txn.js';
 import { KeyWriter, type Transaction } from '../migrate/key-writer.js';
 import { CHUNK_ITEMS, describeKey, type Totals, withContext } from '../migrate/records.js';

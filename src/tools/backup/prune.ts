@@ -1,7 +1,7 @@
 /** Retention for backup files. See docs/guide/backup.md#retention. */
 import { rm } from 'node:fs/promises';
 import type { BackupManifest } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { fileError } from '../output-file.js';
 import { readManifest, verifyBackup } from './backup.js';
 

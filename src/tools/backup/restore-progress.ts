@@ -6,13 +6,13 @@
 import { type Static, Type } from '@sinclair/typebox';
 import { Value } from '@sinclair/typebox/value';
 import { RESTORE_PROGRESS_KEY } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { USER_DATABASES } from '../../api/limits.js';
 import { bulk, isArrayReply, type Reply, unwrapReply, type WriteReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
 import { must } from '../../common/assert.js';
 import { asBuffer } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { ATOMIC, encodeExec, type Watched } from '../../kv/commands/transaction.js';
 import type { Transaction } from '../migrate/key-writer.js';
 

@@ -1,8 +1,9 @@
 /** Decides which of a backup's users a restore adds. It never changes or removes a user. */
-import { RkvError } from '../../api/errors.js';
+
 import type { UserRecord } from '../../api/users.js';
 import type { AdminClient } from '../../client/admin.js';
 import { retry } from '../../cluster/backup/backup-stream.js';
+import { RkvError } from '../../common/errors.js';
 
 interface UserOptions {
   /** Whether to add users to a cluster that has some. They may have been deleted on purpose. */

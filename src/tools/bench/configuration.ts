@@ -1,9 +1,9 @@
 /** Reads the benchmarked cluster's configuration, and lists how it differs from the defaults. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RkvError } from '../../api/errors.js';
 import type { ClusterStatus } from '../../api/status.js';
 import type { Client } from '../../client/client.js';
+import { RkvError } from '../../common/errors.js';
 
 type NodeOptionValues = Readonly<Record<string, string | number | boolean | null>>;
 

@@ -1,6 +1,7 @@
 /** The history of a benchmark: its lines for `rkv verify`, and the ledger of `--verify`. */
-import { RkvError } from '../../api/errors.js';
+
 import { isErrorReply } from '../../api/reply.js';
+import { RkvError } from '../../common/errors.js';
 import { failedWriteResult } from '../history-recorder.js';
 import { formatHistoryLine, type HistoryOut, type HistoryResult } from '../verify/history.js';
 import type { Operation } from './load.js';

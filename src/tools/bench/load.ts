@@ -1,8 +1,8 @@
 import { createHistogram } from 'node:perf_hooks';
-import { RkvError } from '../../api/errors.js';
 import { isErrorReply, type Reply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { sleepUnlessAborted } from '../../common/abort.js';
+import { RkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import { nowUs } from '../history-recorder.js';
 import { type LatencySummary, recordLatency, summarizeLatency } from './latency.js';

@@ -3,12 +3,12 @@
  * verify acknowledged writes and clean up.
  */
 
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { MAX_VALUE_BYTES } from '../../api/limits.js';
 import type { Reply } from '../../api/reply.js';
 import type { ReadMode } from '../../api/request.js';
 import { retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import { HistoryRecorder, nowUs } from '../history-recorder.js';
 import { type Configuration, deviations, readConfiguration } from './configuration.js';
 import { historyLine, Ledger, type Loss } from './history.js';

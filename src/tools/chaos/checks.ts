@@ -4,10 +4,10 @@
  * final checks poll the cluster until they succeed or time out.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { toRkvError } from '../../api/errors.js';
 import { retryFor } from '../../api/retry.js';
 import type { ClusterStatus, ShardStatus } from '../../api/status.js';
 import type { Client } from '../../client/client.js';
+import { toRkvError } from '../../common/errors.js';
 
 const POLL_INTERVAL_MS = 100;
 const TIMEOUT_MS = 2_000;

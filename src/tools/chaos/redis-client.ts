@@ -6,8 +6,8 @@
  */
 
 import { Redis, type RedisOptions, ReplyError } from 'ioredis';
-import { type ErrorCode, RkvError } from '../../api/errors.js';
 import { splitAddress } from '../../common/address.js';
+import { type ErrorCode, RkvError } from '../../common/errors.js';
 import type { ClientSecurity } from '../../launcher/security.js';
 import type { HistoryOut } from '../verify/history.js';
 import { executeOnCollection, type WorkloadOperation } from './operations.js';

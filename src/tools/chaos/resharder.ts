@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { toRkvError } from '../../api/errors.js';
 import { isFinished, type JobRequest } from '../../api/jobs.js';
 import type { ClusterStatus, ShardStatus } from '../../api/status.js';
 import type { AdminClient } from '../../client/admin.js';
+import { toRkvError } from '../../common/errors.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 

@@ -5,10 +5,10 @@
 
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/connect.js';
 import { repeat, systemClock } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import { HAS_POSIX_SIGNALS } from '../../common/platform.js';
 import { createPrng } from '../../common/prng.js';
 import type { Fault, FaultKind } from '../../launcher/fault-injector.js';

@@ -1,6 +1,6 @@
 /** Plans a run's faults up front. The same seed, duration and rates give the same schedule. */
 
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import { FAULT_KINDS, type FaultKind } from '../../launcher/fault-injector.js';
 import type { Direction } from '../../launcher/proxies.js';

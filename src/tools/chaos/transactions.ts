@@ -2,8 +2,9 @@
  * Multi-key workloads. In the bank, accounts start at 0 and transfers must keep their total at 0. In
  * list-append, transactions read and extend lists, and the history must be strictly serializable.
  */
-import { toRkvError } from '../../api/errors.js';
+
 import { sleepUnlessAborted } from '../../common/abort.js';
+import { toRkvError } from '../../common/errors.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import { failedWriteResult, nowUs } from '../history-recorder.js';
 import type { HistoryResult } from '../verify/history.js';

@@ -1,9 +1,9 @@
 /** Watches the transaction workload's keys during a chaos run, and checks the events. */
 
-import { toRkvError } from '../../api/errors.js';
 import type { Client } from '../../client/client.js';
 import { sleepUnlessAborted } from '../../common/abort.js';
 import { pollUntil, systemClock } from '../../common/clock.js';
+import { toRkvError } from '../../common/errors.js';
 import { checkWatchEvents, type ListEvent } from '../verify/watch.js';
 import type { TransactionWorkload } from './transactions.js';
 import { MAX_REPORTED_ANOMALIES } from './workload-client.js';

@@ -1,7 +1,7 @@
 /** The single-key workload, whose history must be linearizable. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { toRkvError } from '../../api/errors.js';
 import { sleepUnlessAborted } from '../../common/abort.js';
+import { toRkvError } from '../../common/errors.js';
 import { failedWriteResult, nowUs } from '../history-recorder.js';
 import type { HistoryOp, HistoryOut } from '../verify/history.js';
 import type { OperationGenerator, WorkloadOperation } from './operations.js';

@@ -1,11 +1,11 @@
 /** The position of `rkv migrate follow`, which the cluster stores atomically with the data. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { bulk, isArrayReply, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types.js';
+import { RkvError } from '../../common/errors.js';
 import { runToEnd } from '../../common/steps.js';
 import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
 import {

@@ -2,11 +2,12 @@
  * Turns a master's replication stream into rkv commands. Redis has already replaced scripts, blocking
  * commands and random choices by their effects, so most commands pass unchanged.
  */
-import { RkvError } from '../../api/errors.js';
+
 import { bytesField } from '../../api/kv-json.js';
 import { MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { bulk } from '../../api/reply.js';
 import { type Command, requestBytes } from '../../api/request.js';
+import { RkvError } from '../../common/errors.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { keyIndexes } from '../../kv/commands/spec.js';
 import { findSpec, normalizeCommand } from '../../kv/commands/table.js';

@@ -2,9 +2,9 @@
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { isTransient, retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import {
   awaitCaughtUp,
   type Caveats,

@@ -1,9 +1,9 @@
 /** Reads a cluster's keys into a file. */
 
-import { RkvError } from '../../api/errors.js';
 import { MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
 import type { ScanOptions } from '../../client/types.js';
+import { RkvError } from '../../common/errors.js';
 import { readKeys } from './key-reader.js';
 import { readLibraries } from './libraries.js';
 import { writeNdjson } from './ndjson.js';

@@ -22,13 +22,13 @@
 
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { decodeBytesField } from '../../api/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
 import { linkSignals, sleepUnlessAborted } from '../../common/abort.js';
 import { Backoff } from '../../common/backoff.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import {
   type Caveats,
   type Checkpoint,

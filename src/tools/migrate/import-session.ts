@@ -4,11 +4,11 @@
  */
 import { randomUUID } from 'node:crypto';
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
+import { RkvError } from '../../common/errors.js';
 import { encodeExec } from '../../kv/commands/transaction.js';
 import { type Checkpoint, checkpointOf, importHeader, type OpenImport } from './checkpoint.js';
 import { isRepeatable } from './cutover.js';

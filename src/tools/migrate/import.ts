@@ -4,11 +4,11 @@
  * time of one request per key. A large key is written part by part, while the reader continues.
  */
 
-import { RkvError } from '../../api/errors.js';
 import { type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
 import { toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { encodeExec } from '../../kv/commands/transaction.js';
 import { KeyWriter, throwFirstError } from './key-writer.js';
 import {

@@ -1,7 +1,6 @@
 /** Writes a key that is too large for one transaction, so that it still appears atomically. */
 
 import { createHash } from 'node:crypto';
-import { RkvError } from '../../api/errors.js';
 import {
   isArrayReply,
   isErrorReply,
@@ -12,6 +11,7 @@ import {
 } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
+import { RkvError } from '../../common/errors.js';
 import { encodeExec, type Watched } from '../../kv/commands/transaction.js';
 import { keyBucket } from '../../shard/slot.js';
 import { type Operation, operation } from './operations.js';

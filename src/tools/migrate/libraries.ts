@@ -1,8 +1,9 @@
 /** Reads and writes a cluster's function libraries. */
-import { RkvError } from '../../api/errors.js';
+
 import { bulk, isErrorReply, replyError } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
+import { RkvError } from '../../common/errors.js';
 import { functionDump } from './rdb-file.js';
 
 /** Returns the code of each library. */

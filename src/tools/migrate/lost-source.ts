@@ -1,5 +1,5 @@
 /** Finds out what a cutover without the source would leave behind. */
-import { RkvError, toRkvError } from '../../api/errors.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Caveats, Checkpoint, Position } from './checkpoint.js';
 import {
   countKeys,

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { TypeCompiler } from '@sinclair/typebox/compiler';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import {
   describeKey,
   type KeyRecord,

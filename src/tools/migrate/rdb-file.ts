@@ -3,12 +3,12 @@
  * opcodes, and a CRC-64. The values are encoded as for DUMP and RESTORE.
  */
 import { setImmediate } from 'node:timers/promises';
-import { RkvError } from '../../api/errors.js';
 import { bytesField, decodeBytesField, formatTimestamp } from '../../api/kv-json.js';
 import { MAX_KEY_BYTES, MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { replyError } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
+import { RkvError } from '../../common/errors.js';
 import { decodeDocument } from '../../kv/encodings/rdb-json.js';
 import { MODULE, ModuleReader, skipModuleFields } from '../../kv/encodings/rdb-module.js';
 import {

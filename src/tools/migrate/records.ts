@@ -6,10 +6,10 @@
 
 import { isUtf8 } from 'node:buffer';
 import { type Static, type TProperties, type TSchema, Type } from '@sinclair/typebox';
-import { RkvError } from '../../api/errors.js';
 import { decodeBytesField } from '../../api/kv-json.js';
 import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { asBuffer } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 
 const strict = <Properties extends TProperties>(properties: Properties) =>
   Type.Object(properties, { additionalProperties: false });

@@ -3,10 +3,10 @@
 import { isUtf8 } from 'node:buffer';
 import { isIP } from 'node:net';
 import { Redis, ReplyError } from 'ioredis';
-import { RkvError } from '../../api/errors.js';
 import { bytesField } from '../../api/kv-json.js';
 import { MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { toPairs } from '../../api/reply.js';
+import { RkvError } from '../../common/errors.js';
 import { SLOTS } from '../../shard/slot.js';
 import { readKeys } from './key-reader.js';
 import { moduleOmission, OMISSIONS } from './omissions.js';

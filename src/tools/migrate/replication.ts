@@ -7,8 +7,8 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { ReplyError } from 'ioredis';
-import { RkvError, toRkvError } from '../../api/errors.js';
 import { sleepUnlessAborted } from '../../common/abort.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import type { MasterCheckpoint, Position } from './checkpoint.js';
 import {
   hasHistory,

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import type { ByteSource } from '../../kv/encodings/rdb-strings.js';
 import { fileError } from '../output-file.js';
 

@@ -3,11 +3,11 @@
  * a key, or one that reads it, would produce a plausible but wrong value.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import { RkvError } from '../../api/errors.js';
 import { bytesField } from '../../api/kv-json.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Command } from '../../api/request.js';
 import { toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { keyIndexes } from '../../kv/commands/spec.js';
 import { findSpec } from '../../kv/commands/table.js';

@@ -1,5 +1,5 @@
 /** A key on a server, which may be Redis or rkv, and the ways to page through its value. */
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { CHUNK_BYTES, CHUNK_ITEMS, payloadBytes, type ReadOptions } from './records.js';
 
 /** Runs a command. `Shape` is its known reply, with Buffers for strings. Rejects with an `RkvError`. */

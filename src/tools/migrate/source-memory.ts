@@ -2,7 +2,7 @@
  * Redis fills a replication backlog once it has a replica, and counts it against `maxmemory`. Following
  * a server with little headroom would therefore make it evict keys, or refuse writes.
  */
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import type { MasterState } from './redis-source.js';
 
 const KIB = 1024;

@@ -1,8 +1,8 @@
 /** Checks of the cluster, for commands that a user with access to only a few keys may run. */
 import { RESTORE_PROGRESS_KEY } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { USER_DATABASES } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
+import { RkvError } from '../../common/errors.js';
 import { readCheckpoint } from './checkpoint.js';
 
 /** A status request waits for frozen nodes for a share of its timeout. */

@@ -10,11 +10,11 @@
  * 4. Redis reports that it has not been written since step 1.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { RkvError } from '../../api/errors.js';
 import { bytesField } from '../../api/kv-json.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
 import { toByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
 import { parseLibraryName } from '../../kv/scripting/source.js';
 import { keySlot, SLOTS } from '../../shard/slot.js';
 import {

@@ -12,7 +12,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { RestoreState } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { reconcile } from '../../cluster/jobs/job-lifecycle.js';
 import { DESCRIPTOR_FORMAT } from '../../cluster/membership/initial-groups.js';
 import {
@@ -23,6 +22,7 @@ import {
 import { decodeMetadata, MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { toShardReport } from '../../cluster/metadata/shards.js';
 import { must } from '../../common/assert.js';
+import { RkvError } from '../../common/errors.js';
 import { epochMs } from '../../common/time.js';
 import { endedMarker, loadedDatabases } from '../../kv/evaluation/restore-operations.js';
 import type { StateMachine } from '../../kv/state-machine.js';

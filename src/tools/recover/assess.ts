@@ -1,6 +1,6 @@
 /** Compares the survivors' copies of the data, and chooses the ones to recover from. */
 
-import { RkvError } from '../../api/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { INITIAL_LOG_INDEX, INITIAL_LOG_TERM } from '../../shard/bootstrap.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { type GroupId, META_GROUP } from '../../shard/ids.js';

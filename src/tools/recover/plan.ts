@@ -3,7 +3,6 @@
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { IMPORT_BACKUP_ID, isUnfinished, revisionAfterRollback } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
 import { groupName } from '../../api/status.js';
 import { resetArchiveFeed } from '../../cluster/metadata/archive-lease.js';
 import {
@@ -14,6 +13,7 @@ import {
 } from '../../cluster/metadata/cluster-metadata.js';
 import { must } from '../../common/assert.js';
 import { replaceFile } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
 import { LockTable } from '../../kv/participant/lock-table.js';
 import { contains } from '../../shard/descriptor.js';
 import { META_GROUP, nodeId } from '../../shard/ids.js';

@@ -1,11 +1,11 @@
 /** Opens the data directories of stopped nodes, with all changes to their stores held in memory. */
 import { join } from 'node:path';
-import { RkvError } from '../../api/errors.js';
 import { groupName } from '../../api/status.js';
 import { type DataDir, readIdentity, readPeerBoots } from '../../cluster/membership/data-dir.js';
 import { encodeIdentity } from '../../cluster/membership/identity-file.js';
 import { hasLostFrames, isStaleCopy } from '../../cluster/membership/peer-validator.js';
 import { replaceFile } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
 import { acquireLock } from '../../common/lockfile.js';
 import { silentLogger } from '../../common/logging/logger.js';
 import { OptionsBuilder } from '../../config/load.js';

@@ -1,7 +1,7 @@
 /** A fake job service that advances through scripted states, one per call. */
 
-import { RkvError } from '../../../src/api/errors.js';
 import type { JobRequest, JobStatus } from '../../../src/api/jobs.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { JobsAdmin } from '../../../src/server/admin.js';
 
 export const fakeJob = (overrides: Partial<JobStatus> = {}): JobStatus => ({

@@ -1,13 +1,13 @@
 /** A real gRPC server backed by an in-memory keyspace, with hooks for injecting failures. */
 
 import { Readable } from 'node:stream';
-import { RkvError } from '../../../src/api/errors.js';
 import type { Reply, ScanItem } from '../../../src/api/reply.js';
 import type { ClusterStatus, Topology } from '../../../src/api/status.js';
 import type { WatchSource } from '../../../src/api/watch.js';
 import type { Routed, RoutedResponse, Router } from '../../../src/cluster/router/types.js';
 import { toByteKey } from '../../../src/common/bytes.js';
 import { systemClock } from '../../../src/common/clock.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { ApiMetrics } from '../../../src/common/metrics.js';
 import type { EpochMs } from '../../../src/common/time.js';

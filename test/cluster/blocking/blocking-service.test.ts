@@ -2,7 +2,6 @@
 
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { NULL_ARRAY } from '../../../src/api/reply.js';
 import { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
 import { RENEW_MS, RETRY_MS } from '../../../src/cluster/blocking/wait-queues.js';
@@ -10,6 +9,7 @@ import { Waiter } from '../../../src/cluster/blocking/waiter.js';
 import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { type Clock, systemClock, type Timer } from '../../../src/common/clock.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import type { KeyWrite } from '../../../src/kv/entry/types.js';

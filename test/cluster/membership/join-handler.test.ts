@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { handleJoinRequest } from '../../../src/cluster/membership/join-handler.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { silentErrors } from '../../support/error-reporter.js';
 import { newMetadata } from '../metadata/support.js';
 

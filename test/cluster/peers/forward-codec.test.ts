@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import {
   decodeForward,
@@ -8,6 +7,8 @@ import {
   encodeForward,
   encodeForwardResponse,
 } from '../../../src/cluster/peers/forward-codec.js';
+import { MalformedRecord } from '../../../src/common/byte-codec.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { epochMs } from '../../../src/common/time.js';
 import { UnknownEntryError } from '../../../src/kv/entry/errors.js';
 import { encodeReply } from '../../../src/kv/entry/reply.js';
@@ -19,7 +20,6 @@ import {
   onceRequest,
 } from '../../../src/kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../../src/kv/routing.js';
-import { MalformedRecord } from '../../../src/rpc/codec/byte-codec.js';
 import { groupId } from '../../../src/shard/ids.js';
 
 /** A write to group 0 without a timeout, request ID or waiting time. */

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { ErrorReporter } from '../../../src/cluster/error-reporter.js';
 import { jsonCodec, Messenger, methodId } from '../../../src/cluster/peers/messenger.js';
 import { definePeerMethods, type LocalNode } from '../../../src/cluster/peers/peer-rpc.js';
 import { AssertionError } from '../../../src/common/assert.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { nodeId } from '../../../src/shard/ids.js';
 import { manualClock } from '../../support/manual-clock.js';

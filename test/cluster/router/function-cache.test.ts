@@ -1,6 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
 import { beforeEach, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import type { ClusterContext } from '../../../src/cluster/context.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
@@ -10,6 +9,7 @@ import {
 } from '../../../src/cluster/router/cache-invalidation.js';
 import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
 import type { Router } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { FETCH_FUNCTIONS } from '../../../src/kv/commands/functions.js';
 import { type CommandRequest, toRequest } from '../../../src/kv/request.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { parseScan } from '../../../src/kv/commands/keyspace.js';
 import type { RouteResult } from '../../../src/kv/routing.js';

@@ -1,5 +1,4 @@
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { PROBE_DATABASE } from '../../../src/api/limits.js';
 import { bulk } from '../../../src/api/reply.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
@@ -8,6 +7,7 @@ import type { DefineInvalidation } from '../../../src/cluster/router/cache-inval
 import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { Permissions } from '../../../src/kv/access/permissions.js';
 import { FETCH_SCRIPTS } from '../../../src/kv/commands/scripting.js';

@@ -1,6 +1,6 @@
 /** A shard splits while a multi-key command is in flight to it. */
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Replied } from '../../../src/kv/routing.js';
 import { groupId, nodeId } from '../../../src/shard/ids.js';
 import { setup } from './support.js';

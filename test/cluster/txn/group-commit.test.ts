@@ -1,11 +1,11 @@
 import { describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { errorReply, type Result } from '../../../src/api/reply.js';
 import { RebalanceGrace } from '../../../src/cluster/router/rebalance-grace.js';
 import type { Routing } from '../../../src/cluster/router/routing-table.js';
 import type { Requester } from '../../../src/cluster/router/types.js';
 import { type QueuePermit, TransactionQueue } from '../../../src/cluster/txn/group-commit.js';
 import type { Transaction } from '../../../src/cluster/txn/transaction.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { bucketOf } from '../../kv/driver.js';

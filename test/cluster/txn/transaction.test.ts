@@ -1,10 +1,10 @@
 /** The transitions of the retry loop, as listed in docs/internals/transactions.md. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { errorReply } from '../../../src/api/reply.js';
 import { LONG_TXN_LEASE_MS, TXN_LEASE_MS } from '../../../src/cluster/txn/limits.js';
 import type { Outcome, Transition } from '../../../src/cluster/txn/transaction.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { groupRequest } from '../../../src/kv/request.js';
 import { manualClock } from '../../support/manual-clock.js';
 import {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { MAX_REPLY_DEPTH, type Reply } from '../../../src/api/reply.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs } from '../../../src/common/time.js';
 import { decodeConfig, decodeEntry, encodeEntry } from '../../../src/kv/entry/codec.js';
 import { UnknownEntryError } from '../../../src/kv/entry/errors.js';

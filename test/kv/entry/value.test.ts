@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { doubleReply, MAX_REPLY_DEPTH, type Reply } from '../../../src/api/reply.js';
+import { ByteReader, ByteWriter } from '../../../src/common/byte-codec.js';
 import { readValue, writeValue } from '../../../src/kv/entry/value.js';
-import { ByteReader, ByteWriter } from '../../../src/rpc/codec/byte-codec.js';
 
 function encode(value: unknown): Buffer {
   const writer = new ByteWriter();

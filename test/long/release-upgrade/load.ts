@@ -2,9 +2,9 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { RkvError } from '../../../src/api/errors.js';
 import type { Client } from '../../../src/client/client.js';
 import { sleepUnlessAborted } from '../../../src/common/abort.js';
+import type { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import { GrpcWorkloadClient } from '../../../src/tools/chaos/grpc-client.js';
 import { OperationGenerator } from '../../../src/tools/chaos/operations.js';

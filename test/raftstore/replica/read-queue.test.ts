@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { LEASE, LINEARIZABLE, type ReadConsistency } from '../../../src/api/request.js';
 import { PipelineWindow } from '../../../src/common/adaptive-batcher.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import type { ReadResult } from '../../../src/kv/evaluation/shard-source.js';
 import { commandRequest } from '../../../src/kv/request.js';

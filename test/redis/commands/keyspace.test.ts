@@ -1,8 +1,8 @@
 /** SCAN, KEYS and DBSIZE through the RESP server, backed by a real state machine. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { replyOf } from '../../../src/api/reply.js';
 import type { Router } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { encodePosition, keyHash } from '../../../src/kv/scan-cursor.js';
 import { cacheCursor } from '../../../src/redis/commands/keyspace.js';
 import { startRespServer } from '../../../src/redis/server.js';

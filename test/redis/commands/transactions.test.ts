@@ -2,7 +2,7 @@
  * MULTI, EXEC, DISCARD and WATCH in the RESP server. Execution on the shard is tested in test/kv.
  */
 import { afterEach, describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from '../support/fake-server.js';
 import { type Plain, RespClient } from '../support/resp-client.js';
 import { startSlowServer } from '../support/slow-server.js';

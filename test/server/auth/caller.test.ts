@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import type { Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import type { ClusterStatus } from '../../../src/api/status.js';
@@ -8,6 +7,7 @@ import { ALL_GRANTS, type Grants, NO_GRANTS } from '../../../src/api/users.js';
 import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
 import type { Routed } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { isWrite } from '../../../src/kv/commands/spec.js';
 import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';

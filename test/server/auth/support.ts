@@ -1,4 +1,3 @@
-import { RkvError } from '../../../src/api/errors.js';
 import {
   type ClusterMetadata,
   isRejection,
@@ -6,6 +5,7 @@ import {
 } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { type UserUpdate, updateUsers } from '../../../src/cluster/metadata/commands.js';
 import { type Clock, systemClock } from '../../../src/common/clock.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { checkCommandRule } from '../../../src/redis/commands/table.js';
 import { AccessControl } from '../../../src/server/auth/access-control.js';
 

@@ -5,7 +5,7 @@ import net from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { rkv } from '../../../src/rpc/codec/generated/client.js';
 import type { GrpcServerLimits } from '../../../src/server/grpc/types.js';
 import { startFakeNode } from '../../client/support/fake-node.js';

@@ -10,8 +10,8 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { MAX_REQUEST_BYTES } from '../../../src/api/limits.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { KV_SESSION_PATH } from '../../../src/rpc/codec/client/admin.js';
 import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
 import { type ReplyOrError, readServerFrame } from '../../../src/rpc/codec/client/response.js';

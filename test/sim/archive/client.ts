@@ -1,5 +1,5 @@
 /** The archiver's calls to a simulated cluster. It chooses nodes as `AdminClient` does. */
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Admin } from '../../../src/server/admin.js';
 import type { ArchiverContext } from '../../../src/tools/archive/context.js';
 import type { Cluster } from '../cluster.js';

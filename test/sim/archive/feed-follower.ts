@@ -3,10 +3,10 @@
  * replaying the feed from one backup to the next must give exactly the contents of the second.
  */
 import type { FeedVersion, Mark } from '../../../src/api/archive.js';
-import { RkvError } from '../../../src/api/errors.js';
 import { decodeBatches, readRecords } from '../../../src/cluster/backup/change-record.js';
 import { Position } from '../../../src/cluster/backup/position.js';
 import { sleep } from '../../../src/common/clock.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Cluster } from '../cluster.js';
 import { assertInvariant } from '../invariants/invariant.js';
 import { ONE_SHARD_OFFSET, seedKind } from '../plan.js';

@@ -1,5 +1,5 @@
 /** Under faults, clients see only documented transient errors. After healing, they see none. */
-import type { ErrorCode } from '../../../src/api/errors.js';
+import type { ErrorCode } from '../../../src/common/errors.js';
 import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 

@@ -1,6 +1,6 @@
 /** Simulates pre-join RPCs from a node that is not yet a cluster member. */
 
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { PreJoinTransport } from '../../../src/node/environment.js';
 import { type NodeId, nodeId } from '../../../src/shard/ids.js';
 import type { Process } from '../world/process.js';

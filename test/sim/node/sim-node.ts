@@ -3,8 +3,8 @@
  * run the real node code. Also acts as the process supervisor.
  */
 
-import { type ErrorCode, RkvError, toRkvError } from '../../../src/api/errors.js';
 import { sleep } from '../../../src/common/clock.js';
+import { type ErrorCode, RkvError, toRkvError } from '../../../src/common/errors.js';
 import type { Logger } from '../../../src/common/logging/logger.js';
 import { planMemory } from '../../../src/config/memory.js';
 import type { Options } from '../../../src/config/options.js';

@@ -1,6 +1,6 @@
 /** One random recovery: splits, merges, moves and faults under writes, then any set of survivors. */
 import assert from 'node:assert/strict';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { effectiveReplicationFactor } from '../../../src/shard/bootstrap.js';
 import { areAdjacent } from '../../../src/shard/merge.js';
 import type { RecoveryPlan } from '../../../src/tools/recover/plan.js';

@@ -1,7 +1,7 @@
 /** Writes that only ever lengthen a key, so that its length shows how recent a copy is. */
 import assert from 'node:assert/strict';
-import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply } from '../../../src/api/reply.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { contains } from '../../../src/shard/descriptor.js';
 import { keyBucket, keySlot } from '../../../src/shard/slot.js';
 import type { RecoveryPlan } from '../../../src/tools/recover/plan.js';

@@ -1,7 +1,7 @@
 /** A restore gives the data that was asked for, or refuses: despite wrong clocks, copied nodes and damage. */
 import { describe, expect, it, vi } from 'vitest';
 import { ARCHIVE_LEASE_MS } from '../../../src/api/archive.js';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { ArchiverOptions } from '../../../src/tools/archive/context.js';
 import { findPoint, type PointTarget } from '../../../src/tools/archive/find-point.js';
 import { listArchive } from '../../../src/tools/archive/listing.js';

@@ -1,8 +1,8 @@
 /** Continuous backup under faults and resharding. See `ArchiveHarness.verify` for the final checks. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ARCHIVE_LEASE_MS, MAX_MARK_PAUSE_MS } from '../../../src/api/archive.js';
-import { RkvError } from '../../../src/api/errors.js';
 import { ChangeBuffer } from '../../../src/cluster/backup/change-buffer.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { findPoint } from '../../../src/tools/archive/find-point.js';
 import { listArchive } from '../../../src/tools/archive/listing.js';

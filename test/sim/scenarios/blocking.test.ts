@@ -1,8 +1,8 @@
 /** The cost of serving blocked clients, counted in routed requests and log entries. */
 import { expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { isArrayReply, type Reply } from '../../../src/api/reply.js';
 import type { Waiter } from '../../../src/cluster/blocking/waiter.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import type { SimNode } from '../node/sim-node.js';
 import { command } from './client.js';

@@ -1,6 +1,6 @@
 /** Followers that catch up under load. Sizes are 1/128 of the defaults, and links limit the rates. */
 import { describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Options } from '../../../src/config/options.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { type Attempt, command } from './client.js';

@@ -1,6 +1,5 @@
 /** A scenario's client. It sends single attempts to a chosen node's router and never retries. */
 
-import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply, type Reply } from '../../../src/api/reply.js';
 import {
   type Command,
@@ -9,6 +8,7 @@ import {
   type RequestId,
 } from '../../../src/api/request.js';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/time.js';
 import { toRequest } from '../../../src/kv/request.js';
 import type { SimNode } from '../node/sim-node.js';

@@ -1,9 +1,9 @@
 /** Which writes a cluster accepts while disks are below the reserve. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { sha1Hex } from '../../../src/kv/scripting/source.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { buildExec } from '../workload/operation.js';

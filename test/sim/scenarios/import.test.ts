@@ -1,10 +1,10 @@
 /** The access check, checkpoint and suspended expiry of an import, on each path that a batch can take. */
 import { describe, expect, it, vi } from 'vitest';
 import { IMPORT_BACKUP_ID } from '../../../src/api/backup.js';
-import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import { statusTable } from '../../../src/cli/status-view.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Options } from '../../../src/config/options.js';
 import type { LockTable } from '../../../src/kv/participant/lock-table.js';
 import type { Admin } from '../../../src/server/admin.js';

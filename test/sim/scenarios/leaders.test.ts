@@ -1,7 +1,7 @@
 /** Elections, stale leaders and disruptive candidates. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { command, replyText } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 

@@ -1,8 +1,8 @@
 /** The rules of leader leases (ADR 47). Node 1 holds the lease, and must never serve a stale read. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { LEASE } from '../../../src/api/request.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import { PROMISE_MS } from '../../../src/raftstore/vote-promises.js';
 import { type GroupId, groupId, type Term } from '../../../src/shard/ids.js';

@@ -2,10 +2,10 @@
 
 import { serialize } from 'node:v8';
 import { expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply, unwrapReply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import { LONG_TXN_LEASE_MS } from '../../../src/cluster/txn/limits.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';

@@ -4,8 +4,8 @@
  * scenario with different randomness, such as which unsynced data survives a power cut.
  */
 
-import { RkvError } from '../../../src/api/errors.js';
 import type { Command, ReadMode, RequestId } from '../../../src/api/request.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Options } from '../../../src/config/options.js';
 import type { Admin } from '../../../src/server/admin.js';
 import { Cluster } from '../cluster.js';

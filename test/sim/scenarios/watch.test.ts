@@ -1,12 +1,12 @@
 /** The watch engine on simulated nodes: its events, tokens, limits and recovery. */
 import { describe, expect, it, vi } from 'vitest';
-import type { RkvError } from '../../../src/api/errors.js';
 import {
   MAX_WATCH_KEY_BYTES,
   MAX_WATCH_VALUE_BYTES,
   type WatchMessage,
   type WatchRequest,
 } from '../../../src/api/watch.js';
+import type { RkvError } from '../../../src/common/errors.js';
 import { SLOTS } from '../../../src/shard/slot.js';
 import { requestJob, requestMerge } from '../jobs.js';
 import { command } from './client.js';

@@ -1,5 +1,5 @@
 /** Takes backups through the admin API while the other workloads run, and decodes them. */
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { type BackupKey, decodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import type { Admin } from '../../../src/server/admin.js';
 import { joinSegments, toSegment } from '../../../src/storage/tree/chunks.js';

@@ -5,11 +5,11 @@
  * writes have no request ID and are not resent.
  */
 
-import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply, type Reply } from '../../../src/api/reply.js';
 import type { ReadMode, RequestId } from '../../../src/api/request.js';
 import { ClientSession } from '../../../src/client/session.js';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/time.js';
 import { toRequest } from '../../../src/kv/request.js';
 import type { BucketRange } from '../../../src/shard/descriptor.js';

@@ -3,9 +3,9 @@
  * `ConnectionOrder` for what they must observe.
  */
 
-import { RkvError } from '../../../src/api/errors.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { EMPTY_BYTES } from '../../../src/common/bytes.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { commandsOf } from '../../../src/kv/request.js';
 import type { RespLimits, RespServerOptions } from '../../../src/redis/types.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';

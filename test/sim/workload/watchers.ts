@@ -1,6 +1,7 @@
 /** Simulated watchers. They stall, disconnect after arbitrary messages, and resume on random nodes. */
-import { RkvError } from '../../../src/api/errors.js';
+
 import type { WatchMessage, WatchRequest, WatchSource } from '../../../src/api/watch.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Cluster } from '../cluster.js';
 import type { Watches, WatchLog } from '../invariants/watches.js';
 import { nodeOptions } from '../plan.js';

@@ -1,7 +1,7 @@
 /** Makes the manifest of a LevelDB database as long as many compactions would. */
 import { appendFileSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ByteWriter } from '../../../src/rpc/codec/byte-codec.js';
+import { ByteWriter } from '../../../src/common/byte-codec.js';
 import { crc32c } from '../../../src/storage/engine/manifest.js';
 
 const BLOCK_BYTES = 32 * 1024;

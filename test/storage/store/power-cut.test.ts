@@ -3,8 +3,8 @@
  * precedes a synced batch.
  */
 import { expect, it } from 'vitest';
-import type { RkvError } from '../../../src/api/errors.js';
 import { must } from '../../../src/common/assert.js';
+import type { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { Descriptor } from '../../../src/shard/descriptor.js';
 import { groupId, replicaId } from '../../../src/shard/ids.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ByteReader, ByteWriter, MalformedRecord } from '../../../src/rpc/codec/byte-codec.js';
+import { ByteReader, ByteWriter, MalformedRecord } from '../../../src/common/byte-codec.js';
 import type { FrameRef } from '../../../src/storage/wal/entry-index.js';
 import { newHeader, segmentKey } from '../../../src/storage/wal/format.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ByteWriter } from '../../../src/rpc/codec/byte-codec.js';
+import { ByteWriter } from '../../../src/common/byte-codec.js';
 import type { FrameRef } from '../../../src/storage/wal/entry-index.js';
 import { pendingRef } from '../../../src/storage/wal/state.js';
 import { FrameQueue } from '../../../src/storage/wal/writer.js';

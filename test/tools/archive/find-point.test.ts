@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { RkvError } from '../../../src/api/errors.js';
+import type { RkvError } from '../../../src/common/errors.js';
 import { Archive } from '../../../src/tools/archive/archive.js';
 import { findPoint, type PointTarget } from '../../../src/tools/archive/find-point.js';
 import { withNearestPoint } from '../../../src/tools/archive/nearest-point.js';

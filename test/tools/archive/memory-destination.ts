@@ -1,4 +1,4 @@
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Destination } from '../../../src/tools/archive/destination.js';
 
 /** A destination whose objects a test can inspect and damage. */

@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ERRORS, type ErrorCode, RkvError } from '../../../src/api/errors.js';
+import { ERRORS, type ErrorCode, RkvError } from '../../../src/common/errors.js';
 import { historyLine } from '../../../src/tools/bench/history.js';
 import type { Operation } from '../../../src/tools/bench/load.js';
 import { HistoryRecorder } from '../../../src/tools/history-recorder.js';

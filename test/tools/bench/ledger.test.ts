@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import type { Reply } from '../../../src/api/reply.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { historyLine, Ledger } from '../../../src/tools/bench/history.js';
 import type { Operation } from '../../../src/tools/bench/load.js';
 import { createValueGenerator, newRunId, parseWriteId } from '../../../src/tools/bench/workload.js';

@@ -1,6 +1,6 @@
 /** Tests the load generator against an asynchronous in-memory target. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { Ledger } from '../../../src/tools/bench/history.js';
 import {
   type LoadOptions,

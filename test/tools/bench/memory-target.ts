@@ -1,9 +1,9 @@
 /** An asynchronous in-memory benchmark target with fault injection. */
 
-import type { RkvError } from '../../../src/api/errors.js';
 import type { Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import { toByteKey } from '../../../src/common/bytes.js';
+import type { RkvError } from '../../../src/common/errors.js';
 import type { Target } from '../../../src/tools/bench/load.js';
 
 export class MemoryTarget implements Target {

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { RkvError, toRkvError } from '../../../src/api/errors.js';
+import { RkvError, toRkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { ClusterView } from '../../../src/launcher/view.js';
 import { OperationGenerator, type WorkloadOperation } from '../../../src/tools/chaos/operations.js';

@@ -1,8 +1,8 @@
 /** Tests the choice and execution of resharding operations. */
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import type { JobRequest, JobStatus } from '../../../src/api/jobs.js';
 import type { ClusterStatus, ShardStatus } from '../../../src/api/status.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import { chooseReshard, RESHARD_KINDS, reshardUntil } from '../../../src/tools/chaos/resharder.js';
 

@@ -1,7 +1,7 @@
 /** Tests the generation of fault schedules. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { RkvError } from '../../../src/api/errors.js';
+import type { RkvError } from '../../../src/common/errors.js';
 import { FAULT_KINDS, type FaultKind } from '../../../src/launcher/fault-injector.js';
 import {
   type FaultSpec,

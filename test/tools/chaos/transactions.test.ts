@@ -1,6 +1,6 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { TransactionWorkload } from '../../../src/tools/chaos/transactions.js';
 import type { TransactionStep } from '../../../src/tools/chaos/workload-client.js';
 

@@ -1,8 +1,8 @@
 /** JSON documents in DUMP payloads and RDB files, and their verification. The encoded values are written by hand. */
 import { describe, expect, it } from 'vitest';
-import type { RkvError } from '../../../src/api/errors.js';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
+import type { RkvError } from '../../../src/common/errors.js';
 import { encodeLength } from '../../../src/kv/encodings/rdb-strings.js';
 import { compareKey } from '../../../src/tools/migrate/compare-key.js';
 import { checkRecords, importRecords } from '../../../src/tools/migrate/import.js';

@@ -1,8 +1,8 @@
 /** The fixtures were saved by the servers that they are named after, and hold every type. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
 import type { Command } from '../../../src/api/request.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { checkRecords, importRecords } from '../../../src/tools/migrate/import.js';
 import { readRdb, verifyRdb } from '../../../src/tools/migrate/rdb-file.js';
 import { SeekableFile } from '../../../src/tools/migrate/seekable-file.js';

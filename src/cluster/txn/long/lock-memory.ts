@@ -1,6 +1,6 @@
 /** Checks that every node with replicas has the memory for a long command's locks. */
 
-import { type ErrorCode, RkvError } from '../../../api/errors.js';
+import { type ErrorCode, RkvError } from '../../../common/errors.js';
 import type { MemoryBudget } from '../../../memory/budget.js';
 import type { NodeId } from '../../../shard/ids.js';
 import type { ClusterContext } from '../../context.js';

@@ -2,10 +2,11 @@
  * Lists and stops the long commands of the whole cluster. It calls each node directly, so it needs
  * no quorum and never waits for a command's locks.
  */
-import { RkvError } from '../../../api/errors.js';
+
 import { bytesField } from '../../../api/kv-json.js';
 import type { LongCommandList, LongCommandStatus } from '../../../api/status.js';
 import { DEFAULT_USER } from '../../../api/users.js';
+import { RkvError } from '../../../common/errors.js';
 import type { ClusterContext } from '../../context.js';
 import { allNodes, fanOut, PEER_TIMEOUT_FRACTION } from '../../peers/fan-out.js';
 import type { Messenger, RemoteCall } from '../../peers/messenger.js';

@@ -6,10 +6,10 @@
  */
 
 import { getHeapStatistics } from 'node:v8';
-import { RkvError } from '../../../api/errors.js';
 import { type ErrorReply, errorReply } from '../../../api/reply.js';
 import { toByteKey } from '../../../common/bytes.js';
 import type { Clock, Timer } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
 import type { MonoMs } from '../../../common/time.js';
 import type { Options } from '../../../config/options.js';
 import { arg } from '../../../kv/commands/args.js';

@@ -6,10 +6,10 @@
  */
 
 import type { ErrorReply } from '../../../api/reply.js';
+import { ByteReader, ByteWriter } from '../../../common/byte-codec.js';
 import { readValue, writeValue } from '../../../kv/entry/value.js';
 import type { Growth } from '../../../kv/growth.js';
 import type { NewChunk } from '../../../kv/operation.js';
-import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import type { Fetch, Fetched, SourceSettings } from '../remote-source.js';
 
 /** What every task has reserved when it starts: a new thread, with room for a modest command. */

@@ -32,6 +32,7 @@ import {
   toRecorded,
 } from '../../../api/reply.js';
 import { must } from '../../../common/assert.js';
+import { ByteReader, ByteWriter } from '../../../common/byte-codec.js';
 import { runToEnd } from '../../../common/steps.js';
 import { encodeReply, writeResult } from '../../../kv/entry/reply.js';
 import { type Growth, measureGrowth } from '../../../kv/growth.js';
@@ -43,7 +44,6 @@ import type { NewChunk } from '../../../kv/operation.js';
 import { declaredLocks } from '../../../kv/participant/declared-locks.js';
 import { chunkBytes, FULL_CHUNK_WEIGHT } from '../../../kv/participant/intent.js';
 import type { SingleRequest } from '../../../kv/request.js';
-import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import { type Page, pageMemory } from '../../../storage/tree/page.js';
 import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';

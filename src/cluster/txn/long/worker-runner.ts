@@ -5,7 +5,6 @@
  * @see docs/internals/long-commands.md
  */
 
-import { RkvError, toRkvError } from '../../../api/errors.js';
 import { MAX_REPLY_BYTES } from '../../../api/limits.js';
 import {
   errorReply,
@@ -16,6 +15,8 @@ import {
   toRecorded,
 } from '../../../api/reply.js';
 import { must } from '../../../common/assert.js';
+import { ByteReader } from '../../../common/byte-codec.js';
+import { RkvError, toRkvError } from '../../../common/errors.js';
 import { createPrng, type Prng } from '../../../common/prng.js';
 import type { MonoMs } from '../../../common/time.js';
 import { Phase } from '../../../common/trace.js';
@@ -23,7 +24,6 @@ import { decodeReply, readResultInSteps } from '../../../kv/entry/reply.js';
 import type { KeyId } from '../../../kv/participant/intent.js';
 import { lockMemory } from '../../../kv/participant/lock-table.js';
 import type { SingleRequest } from '../../../kv/request.js';
-import { ByteReader } from '../../../rpc/codec/byte-codec.js';
 import { encodeRequestInSteps } from '../../peers/forward-codec.js';
 import type { ReplySink } from '../../router/types.js';
 import type { AttemptDeps } from '../attempt.js';

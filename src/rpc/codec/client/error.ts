@@ -3,7 +3,7 @@
  * for third-party clients.
  */
 
-import { isErrorCode, RkvError } from '../../../api/errors.js';
+import { isErrorCode, RkvError } from '../../../common/errors.js';
 import { rkv } from '../generated/client.js';
 import { encode, parse } from '../wire.js';
 

@@ -4,7 +4,7 @@
  * A property corresponds to the field with the same JSON name, and is omitted if an optional field
  * is not set. `NULLABLE` and `RESHAPE` list the exceptions, so most new fields need no code here.
  */
-import { RkvError } from '../../../api/errors.js';
+import { RkvError } from '../../../common/errors.js';
 import { type Field, MESSAGES } from '../generated/admin-schema.js';
 
 type Fields = Record<string, unknown>;

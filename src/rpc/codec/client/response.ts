@@ -6,7 +6,6 @@
  * GET that costs the client and a single node 24 µs, and 5 ms to a scan of 1,000 keys that costs 34 ms.
  */
 
-import { isErrorCode, RkvError } from '../../../api/errors.js';
 import {
   bulk,
   doubleReply,
@@ -22,6 +21,7 @@ import {
 } from '../../../api/reply.js';
 import type { Topology } from '../../../api/status.js';
 import { toByteKey } from '../../../common/bytes.js';
+import { isErrorCode, RkvError } from '../../../common/errors.js';
 import { rkv } from '../generated/client.js';
 import type { Writer } from '../generated/runtime.js';
 import {

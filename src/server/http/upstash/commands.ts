@@ -1,6 +1,6 @@
 /** Converts the commands of a REST request to RESP. */
 
-import { RkvError } from '../../../api/errors.js';
+import { RkvError } from '../../../common/errors.js';
 import type { Steps } from '../../../common/steps.js';
 import type { RedisGateway } from '../../redis-gateway.js';
 import { JsonParser } from '../json.js';

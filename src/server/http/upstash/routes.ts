@@ -9,9 +9,9 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { RkvError } from '../../../api/errors.js';
 import { MAX_REQUEST_BYTES } from '../../../api/limits.js';
 import { UPSTASH_PATH } from '../../../api/upstash.js';
+import { RkvError } from '../../../common/errors.js';
 import type { GatewayConnection, RedisGateway } from '../../redis-gateway.js';
 import { overloaded } from '../flow-control.js';
 import type { App } from '../schema.js';

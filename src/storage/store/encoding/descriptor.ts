@@ -3,8 +3,8 @@
  * records. Each container has its own CRC; the decoder validates lengths, ranges and enums.
  */
 
-import { RkvError } from '../../../api/errors.js';
 import { crc32 } from '../../../common/checksum.js';
+import { RkvError } from '../../../common/errors.js';
 import { epochMs } from '../../../common/time.js';
 import type {
   BucketRange,

@@ -7,9 +7,9 @@
  * is dropped last, so GC resumes after a crash.
  */
 
-import { RkvError } from '../../../api/errors.js';
 import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { yieldToEventLoop } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
 import type { GroupId } from '../../../shard/ids.js';
 import { readFirstPage } from '../../engine/ordered-store.js';
 import { reportCorruption } from '../context.js';

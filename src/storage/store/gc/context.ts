@@ -1,7 +1,7 @@
 /** What the garbage collectors share. */
 
-import { RkvError } from '../../../api/errors.js';
 import { type Clock, sleep } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
 import type { DiskSpace } from '../../disk-space.js';
 import { isStoreCorruption, type OrderedStore } from '../../engine/ordered-store.js';
 import { isReadFailure, READ_BACKOFF } from '../../engine/read-errors.js';

@@ -25,10 +25,10 @@
  * keys into layer 1, so that a later read of them need not wait for the disk (ADR 8).
  */
 
-import { RkvError } from '../../../api/errors.js';
 import { assert } from '../../../common/assert.js';
 import { asBuffer } from '../../../common/bytes.js';
 import { yieldToEventLoop } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
 import { SLICE_MS, TimeSlice } from '../../../common/steps.js';
 import { limitShare } from '../../../shard/descriptor.js';
 import { reportCorruption, type ShardAccess, toCorruptionError } from '../context.js';

@@ -5,7 +5,6 @@
  */
 
 import TinyQueue from 'tinyqueue';
-import { RkvError } from '../../../api/errors.js';
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';
 import { must } from '../../../common/assert.js';
 import {
@@ -15,6 +14,7 @@ import {
   type Patch,
   toByteKey,
 } from '../../../common/bytes.js';
+import { RkvError } from '../../../common/errors.js';
 import { contains } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import type { StoreIterator, StorePage, StoreSnapshot } from '../../engine/ordered-store.js';

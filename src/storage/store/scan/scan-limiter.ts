@@ -4,8 +4,8 @@
  * deadline.
  */
 
-import { RkvError } from '../../../api/errors.js';
 import type { Clock } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
 import { Semaphore, type SemaphoreLimits } from '../../../common/semaphore.js';
 import type { MonoMs } from '../../../common/time.js';
 

@@ -1,7 +1,7 @@
 /** Both ends of a snapshot transfer. `chunk-codec.ts` has the wire format. */
 
-import { RkvError } from '../../../api/errors.js';
 import { yieldToEventLoop } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
 import { putUint32 } from '../../../common/integers.js';
 import { forEachYielding, SLICE_MS, TimeSlice } from '../../../common/steps.js';
 import { contains, type Descriptor } from '../../../shard/descriptor.js';

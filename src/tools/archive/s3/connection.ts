@@ -2,8 +2,8 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { S3, type S3ServiceException } from '@aws-sdk/client-s3';
-import { RkvError } from '../../../api/errors.js';
 import { Backoff } from '../../../common/backoff.js';
+import { RkvError } from '../../../common/errors.js';
 
 /** Within each try of a call, the SDK makes up to three requests. */
 export interface S3Limits {

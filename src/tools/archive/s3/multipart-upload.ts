@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { CompletedPart, CreateMultipartUploadRequest } from '@aws-sdk/client-s3';
-import { RkvError } from '../../../api/errors.js';
+import { RkvError } from '../../../common/errors.js';
 import { nullIfMissing, type S3Connection } from './connection.js';
 
 /** The limit of S3. */

@@ -1,7 +1,7 @@
 /** Stores an archive under a prefix in S3-compatible storage. */
 import type { GetObjectCommandOutput, PutObjectRequest } from '@aws-sdk/client-s3';
-import { RkvError } from '../../../api/errors.js';
 import { must } from '../../../common/assert.js';
+import { RkvError } from '../../../common/errors.js';
 import type { Destination, DestinationOptions, StoredObject } from '../destination.js';
 import { DEFAULT_LIMITS, nullIfMissing, S3Connection, statusOf } from './connection.js';
 import { MultipartUpload, payload } from './multipart-upload.js';

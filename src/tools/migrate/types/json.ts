@@ -1,6 +1,6 @@
-import { RkvError } from '../../../api/errors.js';
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';
 import { replyError } from '../../../api/reply.js';
+import { RkvError } from '../../../common/errors.js';
 import { CommandError } from '../../../kv/handler/errors.js';
 import { JsonNode, UNMETERED } from '../../../kv/json/node.js';
 import { parseJson } from '../../../kv/json/parse.js';

@@ -1,8 +1,8 @@
 import { createHash, hash } from 'node:crypto';
-import { RkvError } from '../../../api/errors.js';
 import { formatTimestamp } from '../../../api/kv-json.js';
 import { bulk } from '../../../api/reply.js';
 import { fromByteKey, toByteKey } from '../../../common/bytes.js';
+import { RkvError } from '../../../common/errors.js';
 import type { RdbStreamItem } from '../../../kv/encodings/rdb-stream.js';
 import { MAX_NAME_BYTES } from '../../../kv/types/stream-group.js';
 import { formatId, parseId, tryParseId } from '../../../kv/types/stream-id.js';

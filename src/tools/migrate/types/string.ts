@@ -1,6 +1,6 @@
-import { RkvError } from '../../../api/errors.js';
 import { bytesField, decodeBytesField } from '../../../api/kv-json.js';
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';
+import { RkvError } from '../../../common/errors.js';
 import { decodeRegisters, isHyperLogLog } from '../../../kv/encodings/hyperloglog.js';
 import { operation, requireMaxLength } from '../operations.js';
 import { CHUNK_BYTES } from '../records.js';

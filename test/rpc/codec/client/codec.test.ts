@@ -5,7 +5,6 @@
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { ERRORS, type ErrorCode, RkvError } from '../../../../src/api/errors.js';
 import {
   doubleReply,
   errorReply,
@@ -15,6 +14,7 @@ import {
 } from '../../../../src/api/reply.js';
 import type { ReadMode } from '../../../../src/api/request.js';
 import type { Topology } from '../../../../src/api/status.js';
+import { ERRORS, type ErrorCode, RkvError } from '../../../../src/common/errors.js';
 import type { EpochMs } from '../../../../src/common/time.js';
 import { ADMIN_METHODS } from '../../../../src/rpc/codec/client/admin.js';
 import {

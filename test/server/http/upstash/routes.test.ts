@@ -4,7 +4,7 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { connect } from 'node:net';
 import { json, text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import { RkvError } from '../../../../src/api/errors.js';
+import { RkvError } from '../../../../src/common/errors.js';
 import { ApiMetrics } from '../../../../src/common/metrics.js';
 import { startRespServer } from '../../../../src/redis/server.js';
 import type { RespLimits } from '../../../../src/redis/types.js';

@@ -3,9 +3,9 @@
  * hand-written protobuf codecs. Varints are unsigned LEB128, from 0 to 2^53 − 1.
  */
 
-import { RkvError } from '../../api/errors.js';
-import { assert } from '../../common/assert.js';
-import { asBuffer, copyRange, getLatin1, putLatin1 } from '../../common/bytes.js';
+import { assert } from './assert.js';
+import { asBuffer, copyRange, getLatin1, putLatin1 } from './bytes.js';
+import { RkvError } from './errors.js';
 
 const INITIAL_BYTES = 64 * 1024;
 /** A buffer that has grown beyond this is released on reset. */

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
-import { AssertionError } from '../../../src/common/assert.js';
+import { AssertionError } from '../../src/common/assert.js';
 import {
   ByteReader,
   ByteWriter,
   MalformedRecord,
   sizeOfVarint,
-} from '../../../src/rpc/codec/byte-codec.js';
+} from '../../src/common/byte-codec.js';
+import { RkvError } from '../../src/common/errors.js';
 
 const BOUNDARIES = Array.from({ length: 53 }, (_, bits) => [2 ** bits, 2 ** (bits + 1) - 1]).flat();
 

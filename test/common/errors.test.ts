@@ -1,9 +1,9 @@
 import { expect, it, vi } from 'vitest';
-import { RkvError, toRkvError } from '../../src/api/errors.js';
+import { RkvError, toRkvError } from '../../src/common/errors.js';
 
 it('instanceof accepts an RkvError from another copy of the module, but no lookalikes', async () => {
   vi.resetModules();
-  const other = await import('../../src/api/errors.js');
+  const other = await import('../../src/common/errors.js');
   const foreign = new other.RkvError('PORT_TAKEN', 'port 7410 is taken');
   expect(other.RkvError).not.toBe(RkvError);
   expect(foreign instanceof RkvError).toBe(true);
