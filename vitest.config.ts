@@ -37,7 +37,7 @@ const SLOW = [
   'test/storage/wal/{model,scan}.test.ts',
   'test/tools/archive/write-point.test.ts',
   'test/tools/backup/online-restore.test.ts',
-  'test/tools/verify/linearizability.test.ts',
+  'test/test-tools/verify/linearizability.test.ts',
 ];
 const SEEDS = ['test/sim/seeds.test.ts'];
 const SIMULATION = ['test/sim/*.test.ts', 'test/sim/scenarios/**/*.test.ts'];

@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import { runUntilSignal } from '../src/cli/exit.js';
-import { type BenchReport, formatBenchReport, runBench } from '../src/tools/bench/run.js';
-import { DISTRIBUTIONS, type Distribution } from '../src/tools/bench/workload.js';
+import { type BenchReport, formatBenchReport, runBench } from '../src/test-tools/bench/run.js';
+import { DISTRIBUTIONS, type Distribution } from '../src/test-tools/bench/workload.js';
 
 const READ_MODES = ['linearizable', 'follower', 'lease'] as const;
 const FRACTION_PATTERN = /^(0(\.\d+)?|1(\.0+)?)$/;

@@ -3,9 +3,9 @@ import { Flags } from '@oclif/core';
 import { credentialsFromFlags, durationFlag, loginFlags } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
 import { flushAndExit, runUntilSignal } from '../src/cli/exit.js';
-import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
-import type { Verdict } from '../src/tools/chaos/verdict.js';
-import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/workload-client.js';
+import { chaosReportToJson, formatChaosReport } from '../src/test-tools/chaos/report.js';
+import type { Verdict } from '../src/test-tools/chaos/verdict.js';
+import { VIA_HELP, VIAS, type Via } from '../src/test-tools/chaos/workload-client.js';
 
 const faultFlag = (description: string) => Flags.boolean({ description, helpGroup: 'FAULT' });
 const MAX_SEED = 2 ** 32 - 1;
@@ -90,8 +90,8 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
   async run(): Promise<void> {
     const { flags } = this;
     const [{ runChaos }, { parseRate }, { FAULT_KINDS }] = await Promise.all([
-      import('../src/tools/chaos/run.js'),
-      import('../src/tools/chaos/schedule.js'),
+      import('../src/test-tools/chaos/run.js'),
+      import('../src/test-tools/chaos/schedule.js'),
       import('../src/launcher/fault-injector.js'),
     ]);
     const request = {

@@ -1,6 +1,6 @@
 /** Generates load from arbitrary Redis commands. `rkv bench` only sends GET and SET, over gRPC. */
 import { createHistogram } from 'node:perf_hooks';
-import { recordLatency } from '../../src/tools/bench/latency.js';
+import { recordLatency } from '../../src/test-tools/bench/latency.js';
 import { type CommandArgs, isError, type RespClient } from './resp-client.js';
 
 export type Connection = Pick<RespClient, 'callWithArgs'>;

@@ -1,7 +1,7 @@
 /** The commands of a web application, of which 70% are reads. */
 import assert from 'node:assert/strict';
 import { createPrng } from '../../src/common/prng.js';
-import { type Distribution, keyChooser } from '../../src/tools/bench/workload.js';
+import { type Distribution, keyChooser } from '../../src/test-tools/bench/workload.js';
 import { isError, type RespClient } from './resp-client.js';
 
 export const KEYS_PER_KIND = 20_000;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client, MemberStatus } from '../../src/index.js';
-import { reshardUntil } from '../../src/tools/chaos/resharder.js';
+import { reshardUntil } from '../../src/test-tools/chaos/resharder.js';
 import { FOUR_SHARDS, TempCluster, UNTHROTTLED } from '../lib/cluster.js';
 import { keyInBuckets } from '../lib/keys.js';
 import { killPid, waitFor } from '../lib/process.js';

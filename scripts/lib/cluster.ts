@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type * as Rkv from '../../src/index.js';
 import type { ClusterView } from '../../src/launcher/view.js';
-import type { BenchReport } from '../../src/tools/bench/run.js';
+import type { BenchReport } from '../../src/test-tools/bench/run.js';
 import { ROOT } from './paths.js';
 import { waitFor, waitUntilIdle } from './process.js';
 import type { Scope } from './scope.js';

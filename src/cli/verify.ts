@@ -12,13 +12,13 @@ import {
   isFaultLine,
   isRecordingLine,
   parseHistoryLine,
-} from '../tools/verify/history.js';
+} from '../test-tools/verify/history.js';
 import {
   HistoryChecker,
   perKeyBudget,
   type Verdict,
   type Violation,
-} from '../tools/verify/linearizability.js';
+} from '../test-tools/verify/linearizability.js';
 
 const FORMAT_HINT = 'one JSON object per line, as written by rkv bench --record';
 

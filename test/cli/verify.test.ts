@@ -13,9 +13,9 @@ import {
   type HistoryOp,
   RECORDING_BEGIN,
   RECORDING_END,
-} from '../../src/tools/verify/history.js';
-import { generateHistory } from '../tools/verify/generate.js';
-import { op, saw } from '../tools/verify/support.js';
+} from '../../src/test-tools/verify/history.js';
+import { generateHistory } from '../test-tools/verify/generate.js';
+import { op, saw } from '../test-tools/verify/support.js';
 import { runCommand } from './support/run.js';
 
 let dir = '';

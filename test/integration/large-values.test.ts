@@ -5,7 +5,7 @@
  */
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { compareReplicas } from '../../src/tools/chaos/checks.js';
+import { compareReplicas } from '../../src/test-tools/chaos/checks.js';
 import { RawClient, type Tokens } from '../redis/differential/raw-client.js';
 import { REDIS_SERVER, RedisServer, SKIP_REASONS } from '../redis/differential/server.js';
 import { type LocalCluster, useSandbox } from './support.js';

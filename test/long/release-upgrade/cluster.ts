@@ -7,7 +7,7 @@ import { isFinished, type JobRequest } from '../../../src/api/jobs.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import { type NodePorts, portsForNode } from '../../../src/launcher/ports.js';
-import { compareReplicas } from '../../../src/tools/chaos/checks.js';
+import { compareReplicas } from '../../../src/test-tools/chaos/checks.js';
 import { type Running, waitUntilReady } from '../../integration/serve.js';
 import { reserveBasePort, type Sandbox, waitFor } from '../../integration/support.js';
 import type { useCertificates } from '../../support/certificates.js';

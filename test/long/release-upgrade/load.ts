@@ -6,14 +6,17 @@ import type { Client } from '../../../src/client/client.js';
 import { sleepUnlessAborted } from '../../../src/common/abort.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
-import { GrpcWorkloadClient } from '../../../src/tools/chaos/grpc-client.js';
-import { OperationGenerator } from '../../../src/tools/chaos/operations.js';
-import { RedisWorkloadClient } from '../../../src/tools/chaos/redis-client.js';
-import { TransactionWorkload } from '../../../src/tools/chaos/transactions.js';
-import { startWatchers } from '../../../src/tools/chaos/watchers.js';
-import { Workload } from '../../../src/tools/chaos/workload.js';
-import type { TransactionStep, WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
-import { HistoryChecker } from '../../../src/tools/verify/linearizability.js';
+import { GrpcWorkloadClient } from '../../../src/test-tools/chaos/grpc-client.js';
+import { OperationGenerator } from '../../../src/test-tools/chaos/operations.js';
+import { RedisWorkloadClient } from '../../../src/test-tools/chaos/redis-client.js';
+import { TransactionWorkload } from '../../../src/test-tools/chaos/transactions.js';
+import { startWatchers } from '../../../src/test-tools/chaos/watchers.js';
+import { Workload } from '../../../src/test-tools/chaos/workload.js';
+import type {
+  TransactionStep,
+  WorkloadClient,
+} from '../../../src/test-tools/chaos/workload-client.js';
+import { HistoryChecker } from '../../../src/test-tools/verify/linearizability.js';
 import { type MixedCluster, PASSWORD, TIMEOUT_MS } from './cluster.js';
 
 const SEED = 1;

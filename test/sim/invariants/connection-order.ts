@@ -1,8 +1,8 @@
 /**
  * The commands of a Redis connection take effect in the order sent, and none takes effect after an
- * earlier one of its pipeline has failed. See src/tools/verify/connection-order.ts.
+ * earlier one of its pipeline has failed. See src/test-tools/verify/connection-order.ts.
  */
-import { findReordered } from '../../../src/tools/verify/connection-order.js';
+import { findReordered } from '../../../src/test-tools/verify/connection-order.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 export class ConnectionOrder implements Invariant {

@@ -2,7 +2,7 @@
  * Pushes and pops of Redis clients take effect at most once, although they have no request ID. A
  * repeated push delivers an element twice, and a repeated pop loses one.
  */
-import type { HistoryResult } from '../../../src/tools/verify/history.js';
+import type { HistoryResult } from '../../../src/test-tools/verify/history.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 export class Deliveries implements Invariant {

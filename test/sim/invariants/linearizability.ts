@@ -2,8 +2,8 @@
  * Every key's history is linearizable, and rejected operations have no effect. Source: Herlihy and
  * Wing 1990, "Linearizability: a correctness condition for concurrent objects".
  */
-import type { HistoryOp } from '../../../src/tools/verify/history.js';
-import { checkHistory } from '../../tools/verify/check-history.js';
+import type { HistoryOp } from '../../../src/test-tools/verify/history.js';
+import { checkHistory } from '../../test-tools/verify/check-history.js';
 import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 

@@ -2,7 +2,10 @@
  * Transactions are strictly serializable, and one that passes its WATCH check saw the state its
  * client read. Source: Adya 1999; Kingsbury and Alvaro, "Elle", VLDB 2020.
  */
-import { checkListAppend, type ListTransaction } from '../../../src/tools/verify/list-append.js';
+import {
+  checkListAppend,
+  type ListTransaction,
+} from '../../../src/test-tools/verify/list-append.js';
 import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 

@@ -3,7 +3,7 @@
  * in a second operation.
  */
 import type { Reply } from '../../../src/api/reply.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { HistoryOut } from '../../../src/test-tools/verify/history.js';
 import {
   buildCommand,
   buildExec,

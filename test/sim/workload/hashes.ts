@@ -6,7 +6,7 @@
  */
 import type { Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { HistoryOut } from '../../../src/test-tools/verify/history.js';
 import { flushEvents, readAllExpiringHashes } from './expiring-hashes.js';
 import {
   buildCommand,

@@ -6,8 +6,8 @@
 import { isArrayReply, isErrorReply, type Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import { encodeExec, type Watched } from '../../../src/kv/commands/transaction.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { ListStep } from '../../../src/tools/verify/list-append.js';
+import type { HistoryOut } from '../../../src/test-tools/verify/history.js';
+import type { ListStep } from '../../../src/test-tools/verify/list-append.js';
 
 /** Template for one line of the linearizability history. */
 export interface Line {

@@ -1,6 +1,6 @@
 /** Redis clients that pipeline pushes and pops on two queues in different shards. See `Deliveries`. */
 import { UNKNOWN_OUTCOME } from '../../../src/redis/results.js';
-import type { HistoryResult } from '../../../src/tools/verify/history.js';
+import type { HistoryResult } from '../../../src/test-tools/verify/history.js';
 import type { RespValue } from '../../redis/support/resp-value.js';
 import type { Cluster } from '../cluster.js';
 import type { Deliveries } from '../invariants/deliveries.js';

@@ -4,7 +4,7 @@
  * keys, or only partially, is an atomicity violation.
  */
 import { isArrayReply, type Reply } from '../../../src/api/reply.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { HistoryOut } from '../../../src/test-tools/verify/history.js';
 import {
   buildCommand,
   buildExec,

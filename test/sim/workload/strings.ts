@@ -2,7 +2,7 @@
 import type { Reply } from '../../../src/api/reply.js';
 import type { BucketRange } from '../../../src/shard/descriptor.js';
 import { keyBucket } from '../../../src/shard/slot.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { HistoryOut } from '../../../src/test-tools/verify/history.js';
 import {
   buildCommand,
   deletedOut,

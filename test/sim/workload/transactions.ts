@@ -5,8 +5,8 @@
 
 import { isArrayReply, type Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { ListStep } from '../../../src/tools/verify/list-append.js';
+import type { HistoryOut } from '../../../src/test-tools/verify/history.js';
+import type { ListStep } from '../../../src/test-tools/verify/list-append.js';
 import { bank } from './bank.js';
 import {
   buildCommand,

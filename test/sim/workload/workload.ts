@@ -1,5 +1,5 @@
 /** One client's workload state: chooses its next operation and remembers what it has observed. */
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { HistoryOut } from '../../../src/test-tools/verify/history.js';
 import type { Focus } from '../plan.js';
 import type { Rng } from '../world/rng.js';
 import type { Operation } from './operation.js';

@@ -5,8 +5,11 @@ import {
   chooseVictim,
   describeFault,
   resolveFault,
-} from '../../../src/tools/chaos/faults.js';
-import type { PlannedFault, FaultSpec as TimedSpec } from '../../../src/tools/chaos/schedule.js';
+} from '../../../src/test-tools/chaos/faults.js';
+import type {
+  PlannedFault,
+  FaultSpec as TimedSpec,
+} from '../../../src/test-tools/chaos/schedule.js';
 
 type Untimed<Spec> = Spec extends unknown ? Omit<Spec, 'forMs'> : never;
 type FaultSpec = Untimed<TimedSpec>;

@@ -3,10 +3,14 @@
  * and return; one with an unknown outcome does so later or never. Run it directly to time the
  * checker:
  *
- *     npx tsx test/tools/verify/generate.ts [operations] [clients] [keys] [unknown per 1000] [seed]
+ *     npx tsx test/test-tools/verify/generate.ts [operations] [clients] [keys] [unknown per 1000] [seed]
  */
 import { createPrng, type Prng } from '../../../src/common/prng.js';
-import type { HistoryOp, HistoryOut, HistoryResult } from '../../../src/tools/verify/history.js';
+import type {
+  HistoryOp,
+  HistoryOut,
+  HistoryResult,
+} from '../../../src/test-tools/verify/history.js';
 
 export interface GeneratorOptions {
   readonly operations: number;

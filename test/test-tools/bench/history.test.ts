@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ERRORS, type ErrorCode, RkvError } from '../../../src/common/errors.js';
-import { historyLine } from '../../../src/tools/bench/history.js';
-import type { Operation } from '../../../src/tools/bench/load.js';
-import { HistoryRecorder } from '../../../src/tools/history-recorder.js';
-import { RECORDING_BEGIN, RECORDING_END } from '../../../src/tools/verify/history.js';
+import { historyLine } from '../../../src/test-tools/bench/history.js';
+import type { Operation } from '../../../src/test-tools/bench/load.js';
+import { HistoryRecorder } from '../../../src/test-tools/history-recorder.js';
+import { RECORDING_BEGIN, RECORDING_END } from '../../../src/test-tools/verify/history.js';
 
 const BASE = { client: 3, key: 7, callUs: 10.7, returnUs: 20.2 } as const;
 const write = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'set', id: 5, reply });

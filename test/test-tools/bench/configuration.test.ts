@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type Configuration, deviations } from '../../../src/tools/bench/configuration.js';
+import { type Configuration, deviations } from '../../../src/test-tools/bench/configuration.js';
 
 const DEFAULT: Configuration = {
   nodes: 3,

@@ -1,9 +1,9 @@
-import type { HistoryOp } from '../../../src/tools/verify/history.js';
+import type { HistoryOp } from '../../../src/test-tools/verify/history.js';
 import {
   type CheckOptions,
   HistoryChecker,
   type Verdict,
-} from '../../../src/tools/verify/linearizability.js';
+} from '../../../src/test-tools/verify/linearizability.js';
 
 export function checkHistory(ops: Iterable<HistoryOp>, options: CheckOptions = {}): Verdict {
   const checker = new HistoryChecker();

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { ListTransaction } from '../../../src/tools/verify/list-append.js';
-import { checkWatchEvents, type ListEvent } from '../../../src/tools/verify/watch.js';
+import type { ListTransaction } from '../../../src/test-tools/verify/list-append.js';
+import { checkWatchEvents, type ListEvent } from '../../../src/test-tools/verify/watch.js';
 
 const append = (elements: string, result: ListTransaction['result'] = 'ok'): ListTransaction => ({
   client: 0,

@@ -1,14 +1,14 @@
 /** Tests the load generator against an asynchronous in-memory target. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { Ledger } from '../../../src/tools/bench/history.js';
+import { Ledger } from '../../../src/test-tools/bench/history.js';
 import {
   type LoadOptions,
   type LoadResult,
   type Operation,
   runLoad,
-} from '../../../src/tools/bench/load.js';
-import { keyName } from '../../../src/tools/bench/workload.js';
+} from '../../../src/test-tools/bench/load.js';
+import { keyName } from '../../../src/test-tools/bench/workload.js';
 import { useVirtualTime } from '../../support/virtual-time.js';
 import { MemoryTarget } from './memory-target.js';
 

@@ -5,14 +5,14 @@ import {
   type ChaosReport,
   chaosReportToJson,
   formatChaosReport,
-} from '../../../src/tools/chaos/report.js';
+} from '../../../src/test-tools/chaos/report.js';
 import {
   computeVerdict,
   type FaultCounts,
   type Findings,
   type Verification,
-} from '../../../src/tools/chaos/verdict.js';
-import type { HistoryOp } from '../../../src/tools/verify/history.js';
+} from '../../../src/test-tools/chaos/verdict.js';
+import type { HistoryOp } from '../../../src/test-tools/verify/history.js';
 
 const counts = (effective: number): FaultCounts => ({
   injected: effective + 1,

@@ -6,7 +6,7 @@ import {
   parseHistoryLine,
   RECORDING_BEGIN,
   RECORDING_END,
-} from '../../../src/tools/verify/history.js';
+} from '../../../src/test-tools/verify/history.js';
 import { generateHistory } from './generate.js';
 
 const LINE = {

@@ -9,15 +9,15 @@ import type { ShardStatus, Topology } from '../../../src/api/status.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { Fault } from '../../../src/launcher/fault-injector.js';
-import { digestMismatches, LeaderMonitor } from '../../../src/tools/chaos/checks.js';
-import { injectFaults } from '../../../src/tools/chaos/faults.js';
-import { OperationGenerator } from '../../../src/tools/chaos/operations.js';
-import { faultLine, RunStats } from '../../../src/tools/chaos/run.js';
-import type { PlannedFault } from '../../../src/tools/chaos/schedule.js';
-import { Workload } from '../../../src/tools/chaos/workload.js';
-import type { WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
-import { HistoryRecorder } from '../../../src/tools/history-recorder.js';
-import { formatHistoryLine, type HistoryOp } from '../../../src/tools/verify/history.js';
+import { digestMismatches, LeaderMonitor } from '../../../src/test-tools/chaos/checks.js';
+import { injectFaults } from '../../../src/test-tools/chaos/faults.js';
+import { OperationGenerator } from '../../../src/test-tools/chaos/operations.js';
+import { faultLine, RunStats } from '../../../src/test-tools/chaos/run.js';
+import type { PlannedFault } from '../../../src/test-tools/chaos/schedule.js';
+import { Workload } from '../../../src/test-tools/chaos/workload.js';
+import type { WorkloadClient } from '../../../src/test-tools/chaos/workload-client.js';
+import { HistoryRecorder } from '../../../src/test-tools/history-recorder.js';
+import { formatHistoryLine, type HistoryOp } from '../../../src/test-tools/verify/history.js';
 import { useVirtualTime } from '../../support/virtual-time.js';
 
 const pause = (atMs: number, index: number): PlannedFault => ({

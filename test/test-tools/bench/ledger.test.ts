@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { Reply } from '../../../src/api/reply.js';
 import { RkvError } from '../../../src/common/errors.js';
-import { historyLine, Ledger } from '../../../src/tools/bench/history.js';
-import type { Operation } from '../../../src/tools/bench/load.js';
-import { createValueGenerator, newRunId, parseWriteId } from '../../../src/tools/bench/workload.js';
+import { historyLine, Ledger } from '../../../src/test-tools/bench/history.js';
+import type { Operation } from '../../../src/test-tools/bench/load.js';
+import {
+  createValueGenerator,
+  newRunId,
+  parseWriteId,
+} from '../../../src/test-tools/bench/workload.js';
 
 const written: Reply = 'OK';
 const value = createValueGenerator(32, 1, 'test');

@@ -1,6 +1,6 @@
 import { createHistogram } from 'node:perf_hooks';
 import { describe, expect, it } from 'vitest';
-import { recordLatency, summarizeLatency } from '../../../src/tools/bench/latency.js';
+import { recordLatency, summarizeLatency } from '../../../src/test-tools/bench/latency.js';
 
 function summarize(latenciesUs: readonly number[]) {
   const histogram = createHistogram();

@@ -5,12 +5,15 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError, toRkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { ClusterView } from '../../../src/launcher/view.js';
-import { OperationGenerator, type WorkloadOperation } from '../../../src/tools/chaos/operations.js';
-import { RedisWorkloadClient } from '../../../src/tools/chaos/redis-client.js';
-import { redisAddresses } from '../../../src/tools/chaos/run.js';
-import { Workload } from '../../../src/tools/chaos/workload.js';
-import type { WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
-import type { HistoryOp } from '../../../src/tools/verify/history.js';
+import {
+  OperationGenerator,
+  type WorkloadOperation,
+} from '../../../src/test-tools/chaos/operations.js';
+import { RedisWorkloadClient } from '../../../src/test-tools/chaos/redis-client.js';
+import { redisAddresses } from '../../../src/test-tools/chaos/run.js';
+import { Workload } from '../../../src/test-tools/chaos/workload.js';
+import type { WorkloadClient } from '../../../src/test-tools/chaos/workload-client.js';
+import type { HistoryOp } from '../../../src/test-tools/verify/history.js';
 
 /** Raw reply by command name. `close` drops the connection and `silence` sends nothing. */
 type Script = Readonly<Record<string, string>>;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findReordered } from '../../../src/tools/verify/connection-order.js';
+import { findReordered } from '../../../src/test-tools/verify/connection-order.js';
 
 const check = (...bitmaps: number[][]): number[] =>
   findReordered(bitmaps.map((bytes) => Uint8Array.from(bytes)));

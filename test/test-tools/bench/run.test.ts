@@ -6,8 +6,12 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../../src/api/status.js';
 import type { Client } from '../../../src/client/client.js';
 import { RkvError } from '../../../src/common/errors.js';
-import { type BenchOptions, formatBenchReport, runBench } from '../../../src/tools/bench/run.js';
-import { RECORDING_END } from '../../../src/tools/verify/history.js';
+import {
+  type BenchOptions,
+  formatBenchReport,
+  runBench,
+} from '../../../src/test-tools/bench/run.js';
+import { RECORDING_END } from '../../../src/test-tools/verify/history.js';
 import { needsLinux } from '../../support/platform.js';
 import { useVirtualTime } from '../../support/virtual-time.js';
 import { MemoryTarget } from './memory-target.js';

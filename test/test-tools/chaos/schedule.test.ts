@@ -8,7 +8,7 @@ import {
   parseRate,
   planFaults,
   resolveRates,
-} from '../../../src/tools/chaos/schedule.js';
+} from '../../../src/test-tools/chaos/schedule.js';
 
 const ALL: ReadonlyMap<FaultKind, number> = new Map(FAULT_KINDS.map((kind) => [kind, 5]));
 

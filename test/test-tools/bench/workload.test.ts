@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
-import { keyChooser, keyName } from '../../../src/tools/bench/workload.js';
+import { keyChooser, keyName } from '../../../src/test-tools/bench/workload.js';
 
 function counts(distribution: 'uniform' | 'zipf', keys: number, draws: number): number[] {
   const chooser = keyChooser(distribution, keys, createPrng(7));

@@ -1,8 +1,8 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { TransactionWorkload } from '../../../src/tools/chaos/transactions.js';
-import type { TransactionStep } from '../../../src/tools/chaos/workload-client.js';
+import { TransactionWorkload } from '../../../src/test-tools/chaos/transactions.js';
+import type { TransactionStep } from '../../../src/test-tools/chaos/workload-client.js';
 
 type Data = Map<string, string>;
 type Steps = readonly TransactionStep[];

@@ -4,7 +4,11 @@ import type { JobRequest, JobStatus } from '../../../src/api/jobs.js';
 import type { ClusterStatus, ShardStatus } from '../../../src/api/status.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
-import { chooseReshard, RESHARD_KINDS, reshardUntil } from '../../../src/tools/chaos/resharder.js';
+import {
+  chooseReshard,
+  RESHARD_KINDS,
+  reshardUntil,
+} from '../../../src/test-tools/chaos/resharder.js';
 
 type Slots = readonly [number, number];
 

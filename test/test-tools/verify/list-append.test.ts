@@ -2,12 +2,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
-import type { HistoryResult } from '../../../src/tools/verify/history.js';
+import type { HistoryResult } from '../../../src/test-tools/verify/history.js';
 import {
   checkListAppend,
   type ListStep,
   type ListTransaction,
-} from '../../../src/tools/verify/list-append.js';
+} from '../../../src/test-tools/verify/list-append.js';
 
 /** `a x 1` appends 1 to x; `r x 1 2` reads [1 2]; `r x ?` is a read with an unknown result. */
 function steps(text: string): ListStep[] {

@@ -2,7 +2,7 @@
  * A reference linearizability checker for tiny histories. Tries every order consistent with real
  * time and every subset of unknown operations, using an independent model of the commands.
  */
-import type { HistoryOp } from '../../../src/tools/verify/history.js';
+import type { HistoryOp } from '../../../src/test-tools/verify/history.js';
 
 type Value = string | null;
 

@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { HistoryOp } from '../../../src/tools/verify/history.js';
-import type { Violation } from '../../../src/tools/verify/linearizability.js';
+import type { HistoryOp } from '../../../src/test-tools/verify/history.js';
+import type { Violation } from '../../../src/test-tools/verify/linearizability.js';
 import { bruteForce } from './brute-force.js';
 import { checkHistory } from './check-history.js';
 import { FULL_MIX, generateHistory } from './generate.js';

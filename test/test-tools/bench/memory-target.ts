@@ -4,7 +4,7 @@ import type { Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import { toByteKey } from '../../../src/common/bytes.js';
 import type { RkvError } from '../../../src/common/errors.js';
-import type { Target } from '../../../src/tools/bench/load.js';
+import type { Target } from '../../../src/test-tools/bench/load.js';
 
 export class MemoryTarget implements Target {
   readonly data = new Map<string, Uint8Array>();
