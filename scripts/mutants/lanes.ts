@@ -1,6 +1,9 @@
 import type { Detector, Mutant } from './mutant.js';
 
-const unitTest = (test: string): Detector => ({ file: 'test/redis/pipeline.test.ts', test });
+const unitTest = (test: string): Detector => ({
+  file: 'test/redis/pipeline/pipeline.test.ts',
+  test,
+});
 const SIMULATOR: Detector = { seeds: 20, invariant: 'connection order' };
 
 /** Violations of order per slot (ADR 50). */
@@ -8,14 +11,22 @@ export const LANE_MUTANTS: readonly Mutant[] = [
   {
     name: 'lanes: a multi-key command overtakes an earlier command on its slot',
     edits: [
-      { file: 'src/redis/lane-table.ts', find: 'this.#inBucketLanes.has(slot)', replace: 'false' },
+      {
+        file: 'src/redis/pipeline/lane-table.ts',
+        find: 'this.#inBucketLanes.has(slot)',
+        replace: 'false',
+      },
     ],
     caughtBy: [unitTest('holds up only the commands on its slots'), SIMULATOR],
   },
   {
     name: 'lanes: a command overtakes an earlier multi-key command on its slot',
     edits: [
-      { file: 'src/redis/lane-table.ts', find: 'this.#claim(command);', replace: 'undefined;' },
+      {
+        file: 'src/redis/pipeline/lane-table.ts',
+        find: 'this.#claim(command);',
+        replace: 'undefined;',
+      },
     ],
     caughtBy: [unitTest('holds up only the commands on its slots'), SIMULATOR],
   },
@@ -23,7 +34,7 @@ export const LANE_MUTANTS: readonly Mutant[] = [
     name: 'lanes: a multi-key command runs after a failure on its slot',
     edits: [
       {
-        file: 'src/redis/pipeline.ts',
+        file: 'src/redis/pipeline/pipeline.ts',
         find: 'this.#lanes.markDependents(lane, group);',
         replace: '',
       },

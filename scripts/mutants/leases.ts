@@ -94,12 +94,12 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     replace: '',
   }),
   mutant('reads after WATCH rely on it', 'no read that guards a write', {
-    file: 'src/redis/client.ts',
+    file: 'src/redis/connection/client.ts',
     find: 'watched !== null || tracker',
     replace: 'tracker',
   }),
   mutant('tracked reads rely on it', 'no read that guards a write', {
-    file: 'src/redis/client.ts',
+    file: 'src/redis/connection/client.ts',
     find: ' || tracker !== null) return LINEARIZABLE',
     replace: ') return LINEARIZABLE',
   }),

@@ -105,7 +105,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'raft: restored disk hides its loss by restarting',
     edits: [
       {
-        file: 'src/node/local-state.ts',
+        file: 'src/node/startup/local-state.ts',
         find: 'recordedEnds[boot] ?? log.lastFrame',
         replace: 'log.lastFrame',
       },
@@ -131,7 +131,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'raft: restored disk votes before all handshakes',
     edits: [
       {
-        file: 'src/node/peer-link.ts',
+        file: 'src/node/membership/peer-link.ts',
         find: 'dataDir.fresh ? null : []',
         replace: 'null',
       },

@@ -193,7 +193,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
       {
-        file: 'src/node/storage.ts',
+        file: 'src/node/startup/storage.ts',
         find: 'log.write([done], false, () => undefined);',
         replace: 'void done;',
       },

@@ -10,11 +10,11 @@ import type { LiveOptions } from '../config/live-options.js';
 import { OFF } from '../config/option-spec.js';
 import type { Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
-import { PeerClients } from '../redis/client-commands.js';
-import type { Diagnostics } from '../redis/diagnostics.js';
+import { PeerClients } from '../redis/admin/client-commands.js';
+import type { Diagnostics } from '../redis/admin/diagnostics.js';
+import { Sentinel } from '../redis/discovery/sentinel.js';
+import { SlotMaps } from '../redis/discovery/slot-maps.js';
 import { defineReplicationWait } from '../redis/replication-wait.js';
-import { Sentinel } from '../redis/sentinel.js';
-import { SlotMaps } from '../redis/slot-maps.js';
 import {
   type RespLimits,
   type RespNodeView,
@@ -33,9 +33,9 @@ import type { WriteFence } from '../server/write-fence.js';
 import { META_GROUP, nodeId, shardId } from '../shard/ids.js';
 import { SLOTS_PER_BUCKET } from '../shard/slot.js';
 import type { NodeContext } from './context.js';
-import type { LocalState } from './local-state.js';
-import type { PeerLink } from './peer-link.js';
-import type { Readiness } from './readiness.js';
+import type { Readiness } from './health/readiness.js';
+import type { PeerLink } from './membership/peer-link.js';
+import type { LocalState } from './startup/local-state.js';
 
 /** The services that the servers expose. */
 interface Services

@@ -13,7 +13,7 @@ import type { RaftStore } from '../raftstore/raft-store.js';
 import type { NodeId } from '../shard/ids.js';
 import type { Environment } from './environment.js';
 import type { FailureSignal } from './errors.js';
-import type { Joiner } from './joiner.js';
+import type { Joiner } from './membership/joiner.js';
 import type { NodeOptions } from './types.js';
 
 export interface StoreDamage {

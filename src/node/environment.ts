@@ -42,8 +42,8 @@ import { type DamagedStore, lockDamagedStore } from '../storage/engine/store-loc
 import { FileMonitor, type FileMonitorOptions } from '../storage/file-monitor.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';
 import type { Log } from '../storage/wal/log.js';
-import { readCpuQuota } from './cpu-quota.js';
-import { checkPortsAvailable } from './listen-ports.js';
+import { readCpuQuota } from './health/cpu-quota.js';
+import { checkPortsAvailable } from './startup/listen-ports.js';
 
 /** Hooks that let the simulator observe or wrap a node's components. */
 export interface NodeObserver {

@@ -46,41 +46,41 @@ import { validateAdvertisedAddresses, validateListenAddresses } from '../config/
 import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
 import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
 import { RaftStore } from '../raftstore/raft-store.js';
-import { Diagnostics } from '../redis/diagnostics.js';
+import { Diagnostics } from '../redis/admin/diagnostics.js';
 import { RequestScheduler } from '../server/scheduler.js';
 import { SlowRequests } from '../server/slow-requests.js';
 import { WatchApi } from '../server/watch-api.js';
 import { WriteFence } from '../server/write-fence.js';
 import { type GroupId, nodeId } from '../shard/ids.js';
 import { readAdminPassword, startAccessControl } from './access-control.js';
-import { createAdmin } from './admin.js';
+import { createAdmin } from './admin/admin.js';
 import { startApiServers } from './api-servers.js';
-import { bootstrapCluster, resolveOrdinal } from './bootstrap.js';
-import { createConditionMeter } from './conditions.js';
 import type { NodeContext, StoreDamage } from './context.js';
-import { DamageMonitor } from './damage-monitor.js';
-import { DelayMonitor } from './delay-monitor.js';
 import { type Environment, openTls, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
 import { faultyEnvironment } from './faults.js';
-import { onRaftStoreFatal } from './fence.js';
-import { Joiner } from './joiner.js';
+import { createConditionMeter } from './health/conditions.js';
+import { DamageMonitor } from './health/damage-monitor.js';
+import { DelayMonitor } from './health/delay-monitor.js';
+import { createLoadMeter } from './health/load-meter.js';
+import { startMemoryAccounting } from './health/memory.js';
+import { Readiness } from './health/readiness.js';
+import { startScrubber } from './health/scrubber.js';
 import { raftStoreLimits } from './limits.js';
-import { createLoadMeter } from './load-meter.js';
-import { type LocalState, openLocalState } from './local-state.js';
-import { startMemoryAccounting } from './memory.js';
-import { startMetadataPoller } from './metadata-watcher.js';
-import { openPeerLink, type PeerLink } from './peer-link.js';
-import { Readiness } from './readiness.js';
-import { Registration } from './registration.js';
-import { deleteSavedChanges, loadChanges, saveChanges } from './saved-changes.js';
-import { startScrubber } from './scrubber.js';
+import { onRaftStoreFatal } from './membership/fence.js';
+import { Joiner } from './membership/joiner.js';
+import { startMetadataPoller } from './membership/metadata-watcher.js';
+import { openPeerLink, type PeerLink } from './membership/peer-link.js';
+import { Registration } from './membership/registration.js';
+import { bootstrapCluster, resolveOrdinal } from './startup/bootstrap.js';
+import { type LocalState, openLocalState } from './startup/local-state.js';
+import { deleteSavedChanges, loadChanges, saveChanges } from './startup/saved-changes.js';
 import {
   onFatalError,
   recordedDamage,
   shouldRebuildStore,
   withSalvageAdvice,
-} from './store-rebuild.js';
+} from './startup/store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */

@@ -25,8 +25,8 @@ import type { YamlNode } from '../config/yaml.js';
 import { monitorMemory } from '../memory/gc.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
 import { FaultInjector, handleLauncherRequests } from './faults.js';
-import { startWhenPortsFree, waitForListenHosts } from './listen-ports.js';
 import { runNodeProcess } from './process.js';
+import { startWhenPortsFree, waitForListenHosts } from './startup/listen-ports.js';
 import { JOIN_TIMEOUT_MS, type JoinOptions, type NodeOptions } from './types.js';
 
 export interface ServeRequest {

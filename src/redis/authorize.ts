@@ -10,9 +10,9 @@ import type { NotReplayableError, Request } from '../kv/request.js';
 import { commandTarget } from '../server/auth/audit-target.js';
 import { type Caller, isPermissionError } from '../server/auth/caller.js';
 import { ADMIN_COMMANDS } from '../server/auth/rules.js';
-import type { Client } from './client.js';
+import { redactSecrets } from './admin/slowlog.js';
+import type { Client } from './connection/client.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
-import { redactSecrets } from './slowlog.js';
 
 type Accesses = (args: Args) => readonly Access[];
 

@@ -4,8 +4,8 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { Caller } from '../server/auth/caller.js';
 import type { GatewayConnection } from '../server/redis-gateway.js';
-import type { ClientSocket } from './client.js';
-import { HTTP_TOKENS } from './pipeline.js';
+import type { ClientSocket } from './connection/client.js';
+import { HTTP_TOKENS } from './pipeline/pipeline.js';
 import type { CommandRegistry } from './registry.js';
 
 /** Below the size of a socket read, since a connection expects more input after a full one. */

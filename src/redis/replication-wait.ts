@@ -13,7 +13,7 @@ import { Semaphore } from '../common/semaphore.js';
 import type { MonoMs } from '../common/time.js';
 import { ACK_POLL_MS, type AckQuery, type AckReport } from '../raftstore/follower-acks.js';
 import type { GroupId, LogIndex } from '../shard/ids.js';
-import { quorumFollowers } from './topology.js';
+import { quorumFollowers } from './discovery/topology.js';
 
 /** The delay before asking again for a shard whose leader did not answer. */
 const RETRY_MS = 25;

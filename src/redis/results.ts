@@ -18,8 +18,8 @@ import { forEachInSteps, type Steps } from '../common/steps.js';
 import { denialText } from '../kv/access/permissions.js';
 import { CommandError } from '../kv/handler/errors.js';
 import { isPermissionError } from '../server/auth/caller.js';
-import type { QueuedCommand } from './client.js';
 import type { ReplyWriter } from './codec/reply-writer.js';
+import type { QueuedCommand } from './connection/client.js';
 import type {
   LocalCall,
   LocalReply,

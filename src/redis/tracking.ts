@@ -25,8 +25,8 @@ import { commandsOf } from '../kv/request.js';
 import { SelectorIndex } from '../kv/watch/selector.js';
 import type { MemoryBudget } from '../memory/budget.js';
 import { BUCKETS, keyBucket } from '../shard/slot.js';
-import type { Client, Clients } from './client.js';
-import { type TrackedCommand, Tracker, type TrackingOptions } from './tracker.js';
+import type { Client, Clients } from './connection/client.js';
+import { type TrackedCommand, Tracker, type TrackingOptions } from './connection/tracker.js';
 import type { RespServerOptions } from './types.js';
 
 const TICK_MS = 1000;

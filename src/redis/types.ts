@@ -17,13 +17,13 @@ import type { ClientMemory } from '../server/client-pool.js';
 import type { RedisGateway } from '../server/redis-gateway.js';
 import type { RequestScheduler } from '../server/scheduler.js';
 import type { SlowRequests } from '../server/slow-requests.js';
-import type { Client } from './client.js';
-import type { PeerClients } from './client-commands.js';
+import type { PeerClients } from './admin/client-commands.js';
 import type { RequestLimits } from './codec/request-parser.js';
+import type { Client } from './connection/client.js';
+import type { Sentinel } from './discovery/sentinel.js';
+import type { SlotMaps } from './discovery/slot-maps.js';
+import type { Topology } from './discovery/topology.js';
 import type { StartReplicationWait } from './replication-wait.js';
-import type { Sentinel } from './sentinel.js';
-import type { SlotMaps } from './slot-maps.js';
-import type { Topology } from './topology.js';
 
 export interface RespLimits extends RequestLimits {
   /**

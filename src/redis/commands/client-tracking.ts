@@ -5,8 +5,8 @@ import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { scanPrefix } from '../../kv/access/access.js';
 import { integerArg, optionToken } from '../../kv/commands/args.js';
 import { CommandError, SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import type { Tracker } from '../connection/tracker.js';
 import type { LocalCall } from '../registry.js';
-import type { Tracker } from '../tracker.js';
 import { failure, fieldsReply, text } from './replies.js';
 
 /** Per connection. */

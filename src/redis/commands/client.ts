@@ -6,13 +6,13 @@ import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../../kv/handler/errors.js';
-import { formatClientLine } from '../client.js';
 import {
   type ClientCommand,
   type ClientCommandResult,
   type ClientSelector,
   runClientCommand,
-} from '../client-commands.js';
+} from '../admin/client-commands.js';
+import { formatClientLine } from '../connection/client.js';
 import type { LocalCall, LocalReply } from '../registry.js';
 import { caching, PREFIX_LIMIT, tracking, trackingInfo } from './client-tracking.js';
 import { CLIENT_NAMES, LABEL_LIMIT, validateLabel } from './connection.js';

@@ -10,7 +10,6 @@ import { parseInteger } from '../../common/decimal.js';
 import { arg } from '../../kv/commands/args.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
 import { keySlot, SLOTS } from '../../shard/slot.js';
-import type { LocalCall } from '../registry.js';
 import {
   clusterReplicas,
   type Endpoint,
@@ -20,7 +19,8 @@ import {
   redisNodeId,
   type SlotRange,
   slotRanges,
-} from '../topology.js';
+} from '../discovery/topology.js';
+import type { LocalCall } from '../registry.js';
 import { countedBuckets, listedBuckets, scanSlot } from './keyspace.js';
 import { failure, fieldsReply, text } from './replies.js';
 import { type Command, container, localCommands, type Subcommand } from './spec-builders.js';

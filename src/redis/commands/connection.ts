@@ -9,7 +9,7 @@ import { parseInteger } from '../../common/decimal.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { CommandError, SYNTAX_ERROR, wrongArity } from '../../kv/handler/errors.js';
 import type { Credentials } from '../../server/auth/access-control.js';
-import { MAX_CLIENTS_ERROR, type Mode } from '../client.js';
+import { MAX_CLIENTS_ERROR, type Mode } from '../connection/client.js';
 import type { LocalCall, LocalReply } from '../registry.js';
 import { writeReply } from '../results.js';
 import { failure, fieldsReply, text } from './replies.js';

@@ -1,5 +1,5 @@
 import { doubleReply, type Reply } from '../../api/reply.js';
-import { clientBytes, writeInfo } from '../info.js';
+import { clientBytes, writeInfo } from '../admin/info.js';
 import type { LocalCall } from '../registry.js';
 import { dataSubcommands } from './data.js';
 import { fieldsReply } from './replies.js';

@@ -24,9 +24,9 @@ import {
 } from '../../kv/scan-cursor.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { keyBucket, SLOTS_PER_BUCKET } from '../../shard/slot.js';
+import { ReplySpool } from '../connection/spool.js';
+import { ALL_BUCKETS } from '../discovery/slot-maps.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
-import { ALL_BUCKETS } from '../slot-maps.js';
-import { ReplySpool } from '../spool.js';
 
 /**
  * The keys of recent SCAN cursors, so that a scan can resume without searching by hash. This is only

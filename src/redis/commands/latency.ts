@@ -4,7 +4,7 @@ import { bulk, mapReply, OK, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { arg } from '../../kv/commands/args.js';
-import { timedCommands } from '../info.js';
+import { timedCommands } from '../admin/info.js';
 import type { LocalCall } from '../registry.js';
 import { failure, fieldsReply, text } from './replies.js';
 import { container, NODE_LOCAL_NOTE } from './spec-builders.js';

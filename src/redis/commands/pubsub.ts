@@ -13,8 +13,8 @@ import { CHANNEL_TOO_LONG } from '../../kv/commands/publish.js';
 import type { Args } from '../../kv/commands/spec.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
+import { ClientSubscriber } from '../connection/subscriber.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
-import { ClientSubscriber } from '../subscriber.js';
 import { wrongArgumentsText } from './replies.js';
 import { container, localCommands } from './spec-builders.js';
 

@@ -9,10 +9,10 @@ import { type ChannelMessage, mapReply, NULL_ARRAY, OK, type Reply } from '../..
 import { joinAddress } from '../../common/address.js';
 import type { Timer } from '../../common/clock.js';
 import { CommandError } from '../../kv/handler/errors.js';
-import { SENTINEL_SECTIONS, writeInfo } from '../info.js';
+import { SENTINEL_SECTIONS, writeInfo } from '../admin/info.js';
+import type { SentinelView } from '../discovery/sentinel.js';
+import { type Endpoint, endpoints, redisNodeId, standardReplicas } from '../discovery/topology.js';
 import type { LocalCall, LocalSpec, RespContext, RespSpec } from '../registry.js';
-import type { SentinelView } from '../sentinel.js';
-import { type Endpoint, endpoints, redisNodeId, standardReplicas } from '../topology.js';
 import type { RespNodeView } from '../types.js';
 import { failure, text } from './replies.js';
 import { container, type Subcommand } from './spec-builders.js';

@@ -10,8 +10,8 @@ import { RkvError } from '../../common/errors.js';
 import { integerArg } from '../../kv/commands/args.js';
 import type { Args } from '../../kv/commands/spec.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
+import { connectedReplicas, quorumFollowers, reachableFollowers } from '../discovery/topology.js';
 import type { LocalCall, RespContext } from '../registry.js';
-import { connectedReplicas, quorumFollowers, reachableFollowers } from '../topology.js';
 import { failure, fieldsReply, text } from './replies.js';
 import { type Command, container, localCommands, NODE_LOCAL_NOTE } from './spec-builders.js';
 

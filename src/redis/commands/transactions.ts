@@ -30,10 +30,10 @@ import {
 } from '../../kv/request.js';
 import { checkWatched } from '../../server/validator.js';
 import { audit, authorize } from '../authorize.js';
-import { type Client, MultiBlock, type QueuedCommand, type Watched } from '../client.js';
-import { checkCrossDatabase, checkRedirect } from '../cluster-rules.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { sizeLimitText } from '../codec/request-parser.js';
+import { type Client, MultiBlock, type QueuedCommand, type Watched } from '../connection/client.js';
+import { checkCrossDatabase, checkRedirect } from '../discovery/cluster-rules.js';
 import {
   type LocalCall,
   type LocalReply,

@@ -12,7 +12,7 @@ import { OptionsBuilder } from '../../config/load.js';
 import { defaultOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import { type Environment, systemEnvironment } from '../../node/environment.js';
 import { FailureSignal, toNodeError } from '../../node/errors.js';
-import { openStorage, type Storage } from '../../node/storage.js';
+import { openStorage, type Storage } from '../../node/startup/storage.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { HeldWrites } from '../../storage/store/node-state.js';
 

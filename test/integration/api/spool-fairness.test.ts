@@ -1,6 +1,6 @@
 /** Unread replies must not take the room of other clients' replies. */
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { ReplySpool } from '../../../src/redis/spool.js';
+import { ReplySpool } from '../../../src/redis/connection/spool.js';
 import { nodeDiskSpaceFs } from '../../../src/storage/disk-space.js';
 import { RespClient } from '../../redis/support/resp-client.js';
 import { useNode } from './support.js';

@@ -1,6 +1,6 @@
 /** A streamed reply equals the reply that the same command has inside MULTI, which is not streamed. */
 import { afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { ReplySpool } from '../../../src/redis/spool.js';
+import { ReplySpool } from '../../../src/redis/connection/spool.js';
 import { type Plain, plain, RespClient } from '../../redis/support/resp-client.js';
 import { useNode } from './support.js';
 

@@ -4,7 +4,7 @@ import { PROBE_DATABASE } from '../../../src/api/limits.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import type { Operation } from '../../../src/kv/operation.js';
 import { groupRequest, toRequest } from '../../../src/kv/request.js';
-import { orderingOf } from '../../../src/redis/ordering.js';
+import { orderingOf } from '../../../src/redis/pipeline/ordering.js';
 import { revision } from '../../../src/shard/ids.js';
 import { bucketOf, command, Driver, lockOperation } from '../driver.js';
 

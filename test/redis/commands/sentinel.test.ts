@@ -1,7 +1,7 @@
 /** The Sentinel port of node 1. Node 2 also has one, and node 3 does not. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { bulk } from '../../../src/api/reply.js';
-import type { SentinelView } from '../../../src/redis/sentinel.js';
+import type { SentinelView } from '../../../src/redis/discovery/sentinel.js';
 import { startRespServer } from '../../../src/redis/server.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { FakeRouter, serverOptions } from '../support/fake-server.js';

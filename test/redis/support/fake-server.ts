@@ -14,9 +14,9 @@ import { LiveOptions } from '../../../src/config/live-options.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import type { Request } from '../../../src/kv/request.js';
 import { MemoryBudget } from '../../../src/memory/budget.js';
+import { SlotMaps } from '../../../src/redis/discovery/slot-maps.js';
+import type { RespShardInfo } from '../../../src/redis/discovery/topology.js';
 import { startRespServer } from '../../../src/redis/server.js';
-import { SlotMaps } from '../../../src/redis/slot-maps.js';
-import type { RespShardInfo } from '../../../src/redis/topology.js';
 import type {
   RespLimits,
   RespNodeView,

@@ -1,7 +1,7 @@
 /** The Redis ports of a simulated process: the real connection code on a simulated socket. */
 import type { Socket } from 'node:net';
-import type { Mode } from '../../../src/redis/client.js';
-import { Connection } from '../../../src/redis/connection.js';
+import type { Mode } from '../../../src/redis/connection/client.js';
+import { Connection } from '../../../src/redis/connection/connection.js';
 import { createContext } from '../../../src/redis/server.js';
 import type { RespServerOptions } from '../../../src/redis/types.js';
 import { ReplyParser } from '../../redis/support/reply-parser.js';

@@ -1,6 +1,6 @@
 /** Publishers wait only for nodes that may have subscribers, and a confirmed subscriber misses nothing. */
 import { describe, expect, it, vi } from 'vitest';
-import type { Mode } from '../../../src/redis/client.js';
+import type { Mode } from '../../../src/redis/connection/client.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';
 import { openRedisPort } from '../node/redis-port.js';

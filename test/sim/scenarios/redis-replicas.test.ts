@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { ACK_POLL_MS } from '../../../src/raftstore/follower-acks.js';
 import { MAX_HOLD_MS } from '../../../src/raftstore/outbox.js';
 import { Replica } from '../../../src/raftstore/replica/replica.js';
-import type { Mode } from '../../../src/redis/client.js';
+import type { Mode } from '../../../src/redis/connection/client.js';
 import { POLLS_PER_SHARD } from '../../../src/redis/replication-wait.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';

@@ -1,6 +1,6 @@
 /** What Redis clients see when leaders move, shards split or merge, and nodes restart. */
 import { describe, expect, it, vi } from 'vitest';
-import type { Mode } from '../../../src/redis/client.js';
+import type { Mode } from '../../../src/redis/connection/client.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';

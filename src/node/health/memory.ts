@@ -1,0 +1,79 @@
+/** Connects the replicas, the caches and the process's real memory to the node's budget. */
+
+import type { MemoryStatus } from '../../api/status.js';
+import type { ChangeBuffer } from '../../cluster/backup/change-buffer.js';
+import { PAGE_CACHE_COST } from '../../config/memory.js';
+import { meterInterpreters } from '../../kv/scripting/interpreter.js';
+import type { MemoryComponent } from '../../memory/budget.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { Replica } from '../../raftstore/replica/replica.js';
+import { levelBinary } from '../../storage/engine/level-binary.js';
+import type { NodeContext } from '../context.js';
+import type { Storage } from '../startup/storage.js';
+
+/** The page cache keeps this share of its size, so that the inner pages of trees stay cached. */
+const MIN_PAGE_CACHE_SHARE = 1 / 8;
+
+const SOURCES = {
+  option: 'set by --memory',
+  container: "derived from the container's limit",
+  machine: "derived from the machine's memory",
+  default: 'the default without --memory or a container limit',
+};
+
+/** Logs the limit, and returns a function that reports the budget's use. */
+export function startMemoryAccounting(
+  { memory, environment, logger, nodeOptions: { options } }: NodeContext,
+  { replicas }: RaftStore,
+  { log, state: { pageCache, recordCache, tables } }: Storage,
+  changeBuffer: ChangeBuffer,
+): () => MemoryStatus {
+  const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
+  logger.info(
+    { limitBytes, sharedBytes },
+    `the memory limit is ${Math.round(limitBytes / 2 ** 20)} MiB, ${SOURCES[source]}`,
+  );
+  const meterReplicas = (component: MemoryComponent, read: (replica: Replica) => number): void =>
+    memory.meter(component, () =>
+      [...replicas.values()].reduce((sum, replica) => sum + read(replica), 0),
+    );
+  meterReplicas('watches', ({ stateMachine }) => stateMachine?.watches.bytes ?? 0);
+  meterReplicas('sessions', ({ stateMachine }) => stateMachine?.sessions.memoryBytes ?? 0);
+  meterReplicas('longCommands', ({ lockBytes }) => lockBytes);
+  memory.meter('logIndex', () => log.stats().indexBytes);
+  if (tables) memory.meter('tableIndexes', tables.indexBytes);
+  // Lua interpreters are per process, so charge them only if the node has the process to itself.
+  if (environment.monitorMemory) meterInterpreters(memory);
+  // Each of the two caches may borrow half of what requests and the change buffer leave free.
+  const cacheShareBytes = (): number => (memory.freeBytes - changeBuffer.borrowedBytes) / 2;
+  const pageLimitBytes = (): number =>
+    Math.min(
+      pageCacheBytes,
+      Math.max(MIN_PAGE_CACHE_SHARE * pageCacheBytes, cacheShareBytes() / PAGE_CACHE_COST),
+    );
+  memory.onRefresh(() => {
+    changeBuffer.enforceLimit();
+    pageCache.resize(pageLimitBytes());
+    recordCache.resize(cacheShareBytes());
+  });
+  const borrowedBytes = (): number =>
+    PAGE_CACHE_COST * pageLimitBytes() + recordCache.cachedBytes + changeBuffer.borrowedBytes;
+  // The memory engine's data comes on top of the limit.
+  const monitor = options.engine === 'memory' ? undefined : environment.monitorMemory;
+  memory.residentBytes = monitor?.(memory, borrowedBytes) ?? null;
+  if (monitor) memory.trimHeap = levelBinary().trimHeap ?? null;
+  return () => ({
+    limitBytes,
+    source,
+    residentBytes: memory.residentBytes?.() ?? 0,
+    sharedBytes,
+    usedBytes: {
+      ...memory.usage(),
+      pageCache: pageCache.cachedBytes,
+      recordCache: recordCache.cachedBytes,
+      changeBuffer: changeBuffer.bytes,
+    },
+    cacheHits: pageCache.lookups.hits + recordCache.lookups.hits,
+    cacheMisses: pageCache.lookups.misses + recordCache.lookups.misses,
+  });
+}
