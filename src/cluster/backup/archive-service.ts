@@ -109,8 +109,8 @@ export class ArchiveService {
   /**
    * Takes, renews or releases the archiver's lease.
    *
-   * @throws {RkvError} `CONFLICT` if another archiver holds it, or the cluster version is too low;
-   *   `WRONG_IDENTITY` if the request is for another cluster.
+   * @throws {RkvError} `CONFLICT` if another archiver holds it; `WRONG_IDENTITY` if the request is for
+   *   another cluster.
    */
   async renew(request: RenewArchiveRequest, timeoutMs: number): Promise<FeedVersion> {
     const { metaClient, randomBytes, clusterId } = this.#deps;
