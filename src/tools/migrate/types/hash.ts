@@ -32,6 +32,7 @@ async function* readPages(key: SourceKey): AsyncGenerator<HashField[]> {
       : [];
     yield pairs.flatMap(([name, value], i) => {
       const field = { field: toJsonBytes(name), value: toJsonBytes(value) };
+      // HPEXPIRETIME returns -1 for a field without an expiry, and -2 for one that has disappeared since the scan.
       const time = times[i] ?? -1;
       if (time === -1) return field;
       return time < 0 ? [] : { ...field, expiresAt: formatTimestamp(time) };
