@@ -22,7 +22,7 @@ export default class MigrateCutover extends ImportCommand<typeof MigrateCutover>
     ...migrationFlags,
     'without-source': Flags.boolean({
       description:
-        "Cut over after Redis was lost, with all that was received. Run it on the importer's machine.",
+        'Cut over after Redis was lost, with all that was received. Run it on the machine where migrate follow ran.',
       exclusive: ['pause'],
     }),
     'allow-incomplete': Flags.boolean({
@@ -40,7 +40,7 @@ export default class MigrateCutover extends ImportCommand<typeof MigrateCutover>
     }),
     'wait-timeout': waitTimeoutFlag,
     'spool-dir': Flags.string({
-      description: "With --without-source, where the importer's spool is, if it has moved",
+      description: 'With --without-source, where the spool of migrate follow is, if it has moved',
       helpValue: 'DIR',
       dependsOn: ['without-source'],
     }),

@@ -24,7 +24,7 @@ export default class MigrateFollow extends ImportCommand<typeof MigrateFollow> {
     }),
     'discard-copy': Flags.integer({
       description:
-        "Replace rkv's keys although Redis has lost its history. The importer's error names the ID.",
+        "Replace rkv's keys although Redis has lost its history. The error that refused to do so names the ID.",
       helpValue: 'ID',
     }),
     'ignore-maxmemory': Flags.boolean({
@@ -41,7 +41,7 @@ export default class MigrateFollow extends ImportCommand<typeof MigrateFollow> {
   async run(): Promise<void> {
     const source = await this.redisOptions(this.flags.from);
     exitOnSignal(
-      'rkv stays read-only; run this command again to resume, or rkv import --abort with the same --from',
+      'rkv stays read-only; run this command again to resume, or rkv migrate abort with the same --from',
     );
     const { Follower } = await import('../../src/tools/migrate/follow.js');
     const progress = new FollowProgress(this.structured);

@@ -43,7 +43,7 @@ export function spoolProblems(checkpoint: Checkpoint | null, directory: string):
     checkpoint.phase !== 'following'
       ? 'the copy is unfinished, and any number of keys'
       : 'received writes';
-  const place = spool ? `${spool.path} on ${spool.host}` : 'an importer of an older version';
+  const place = spool ? `${spool.path} on ${spool.host}` : 'the memory of the importer';
   const remedy = 'run this on that machine, or with --spool-dir if the spool has moved';
   return [{ message: `${data} may be only in ${place}`, remedy }];
 }

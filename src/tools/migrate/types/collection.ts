@@ -59,6 +59,8 @@ export async function compareMembers<Name extends TypeName>(
   // Counted first, so that a field that expires meanwhile cannot make up for a missing one.
   const count = await source.server.call<number>(countCommand, source.key);
   let matches = await matchAll(target, source);
+  // All of rkv's elements are in Redis, but the counts differ. Either rkv lacks some, or a scan has
+  // repeated one, or a field has expired. Only a pass in the other direction can tell.
   if (typeof matches === 'number' && matches !== count) matches = await matchAll(source, target);
   return typeof matches === 'number' ? null : matches;
 }

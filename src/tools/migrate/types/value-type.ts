@@ -39,7 +39,10 @@ export interface ValueType<Name extends TypeName> {
   read(key: SourceKey): AsyncIterable<ValueFields>;
   /** Yields each part of a value in an RDB file. An empty collection has none, and Redis also ignores it. */
   fromRdb(value: Extract<RdbValue, { type: Name }>): Iterable<ValueFields>;
-  /** Whether rkv might refuse this item of an RDB file. Checking a file converts only such items. */
+  /**
+   * Whether rkv might refuse this item of an RDB file, for example because it is large. An import first
+   * checks the whole file, and saves time by converting only these items, not every short element.
+   */
   isSuspect(item: RdbItems[Name]): boolean;
   toRdb(record: RecordOf<Name>): RdbItems[Name][];
   /**
@@ -51,7 +54,10 @@ export interface ValueType<Name extends TypeName> {
   write(record: RecordOf<Name>, expiresAt: number | null): Operation[][];
   /** Set if `write` returns one command for a whole value, which also replaces the old key and its expiry. */
   readonly replacesKey?: true;
-  /** Whether the server is certain to accept the commands of `write`. Default: true. */
+  /**
+   * Whether the server is certain to accept all commands of `write`. A transaction does not roll back
+   * when one fails, such as an XADD whose ID is out of order, so it could leave half a key. Default: true.
+   */
   isCertainToWrite?(record: RecordOf<Name>): boolean;
   /** Returns null if the values are equal. Uses memory that does not depend on the size of a collection. */
   compare(comparison: Comparison<Name>): Promise<DifferenceKind | null>;
