@@ -50,7 +50,7 @@ function startNode(node: number) {
     },
   } as unknown as ClusterContext;
   const messenger = {
-    define(_name: string, handler: (request: unknown) => unknown) {
+    define(_name: string, _encoding: unknown, handler: (request: unknown) => unknown) {
       reachable.set(node, handler);
       return async (to: number, request: unknown) => reachable.get(to)?.(request);
     },
