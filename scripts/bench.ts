@@ -20,7 +20,7 @@ import { barChart } from './bench/chart.js';
 import { COLD_SCENARIO } from './bench/cold/scenario.js';
 import { COLLECTION_SCENARIO } from './bench/collections.js';
 import { COMMAND_SCENARIO } from './bench/commands/scenario.js';
-import { interleave, Results } from './bench/compare.js';
+import { formatNumber, interleave, Results } from './bench/compare.js';
 import { ENDURANCE_SCENARIO } from './bench/endurance.js';
 import { FAILOVER_SCENARIO } from './bench/failover.js';
 import { IDIOM_SCENARIO } from './bench/idioms.js';
@@ -28,6 +28,7 @@ import { LARGE_VALUES_SCENARIO } from './bench/large-values.js';
 import { QUEUE_COST_SCENARIO } from './bench/queue-costs.js';
 import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
+import { SEQUENTIAL_SCENARIO } from './bench/sequential/scenario.js';
 import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
@@ -44,6 +45,7 @@ import { FAIL_ON_SKIP } from './lib/test-results.js';
 /** Each supports a figure in docs/benchmarks.md. */
 const SCENARIOS = [
   WEB_SCENARIO,
+  SEQUENTIAL_SCENARIO,
   LARGE_VALUES_SCENARIO,
   SCALE_OUT_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
@@ -161,7 +163,7 @@ async function runScenario(
       for await (const [system, sample] of interleave(runs)) {
         results.add(system, sample);
         const figures = Object.entries(sample.metrics).map(
-          ([unit, n]) => `${Math.round(n)} ${unit}`,
+          ([unit, n]) => `${formatNumber(n)} ${unit}`,
         );
         console.error(
           `[${scenario.name} ${round}/${rounds}] ${system}: ${sample.workload} (${figures.join(', ')})`,
