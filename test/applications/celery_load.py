@@ -5,6 +5,7 @@ Usage: REDIS_URL=redis://... WARM_UP_TASKS=N TASKS=N python3 celery_load.py. Pri
 
 import json
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -38,8 +39,10 @@ if sys.argv[-1] == "worker":
     # Looking for other workers ("mingle") would only delay the start by a second.
     app.worker_main(["worker", "--concurrency=2", "--without-mingle"])
 else:
-    with subprocess.Popen([sys.executable, *sys.argv, "worker"], stdout=sys.stderr) as worker:
+    command = [sys.executable, *sys.argv, "worker"]
+    with subprocess.Popen(command, stdout=sys.stderr, start_new_session=True) as worker:
         try:
             measure()
         finally:
-            worker.terminate()
+            # In a graceful shutdown, a pool process can wait 30 s for its last result to be read.
+            os.killpg(worker.pid, signal.SIGKILL)

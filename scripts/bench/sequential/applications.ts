@@ -29,11 +29,18 @@ export async function timeTasks(
   address: string,
   { warmUpTasks, tasks }: { warmUpTasks: number; tasks: number },
 ): Promise<Sample['metrics']> {
+  const tempDir = scope.tempDir('tasks');
   const interruption = new AbortController();
   scope.defer(() => interruption.abort());
   const { stdout } = await execa(program, args, {
     cwd: join(ROOT, 'test/applications'),
-    env: { REDIS_URL: `redis://${address}`, WARM_UP_TASKS: `${warmUpTasks}`, TASKS: `${tasks}` },
+    env: {
+      // Celery's worker is killed, so it leaves its temporary files behind.
+      TMPDIR: tempDir,
+      REDIS_URL: `redis://${address}`,
+      WARM_UP_TASKS: `${warmUpTasks}`,
+      TASKS: `${tasks}`,
+    },
     timeout: TIMEOUT_MS,
     cancelSignal: interruption.signal,
     // Lets the Celery load stop its worker.
