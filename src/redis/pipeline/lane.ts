@@ -52,6 +52,8 @@ export class PendingCommand {
   wasGroupRefused = false;
   /** A command that this one waited for in another lane has failed, so this one must be refused. */
   followsGap = false;
+  /** Whether keys were watched when this command arrived. A later UNWATCH may run before it is sent. */
+  followsWatch = false;
   /** Whether a request with this command is in flight. */
   isRouted = false;
   /** For an EXEC, the commands of its transaction. */

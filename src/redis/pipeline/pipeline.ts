@@ -375,6 +375,7 @@ export class Pipeline implements Requester {
     const client = this.#client;
     const { entry, args } = pending;
     pending.request = request;
+    pending.followsWatch = client.watched !== null;
     pending.ordering = orderingOf(request, client.mode, this.#context.limits.order);
     // A gap takes precedence over a redirect, which would make the client run the command on
     // another node, ahead of the one that failed.
@@ -440,7 +441,10 @@ export class Pipeline implements Requester {
       group.length === 1
         ? (first.request as Request)
         : groupRequest(group.map(({ request }) => request as SingleRequest));
-    const read = selectReadMode(this.#client, this.#context.limits);
+    // WATCH is a barrier, so if any command of the group follows one, the first does.
+    const read = first.followsWatch
+      ? LINEARIZABLE
+      : selectReadMode(this.#client, this.#context.limits);
     this.#route(work, read, group, (response) => this.#onLaneResponse(lane, group, response));
   }
 
