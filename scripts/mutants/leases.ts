@@ -4,6 +4,9 @@ import type { Mutant } from './mutant.js';
 const LEASE = 'src/raftstore/replica/leader-lease.ts';
 const PROMISES = 'src/raftstore/vote-promises.ts';
 const READ_QUEUE = 'src/raftstore/replica/read-queue.ts';
+const SHARD_REQUEST = 'src/cluster/router/shard-request.ts';
+const TRANSACTIONS = 'src/redis/commands/transactions.ts';
+const PIPELINE = 'src/redis/pipeline/pipeline.ts';
 
 const mutant = (name: string, test: string, ...edits: Mutant['edits']): Mutant => ({
   name: `leader lease: ${name}`,
@@ -93,7 +96,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     find: "read.mode.kind === 'lease' &&",
     replace: '',
   }),
-  mutant('reads after WATCH rely on it', 'no read that guards a write', {
+  mutant('keyspace-wide reads after WATCH rely on it', 'reads of another shard need a quorum', {
     file: 'src/redis/connection/client.ts',
     find: 'watched !== null || tracker',
     replace: 'tracker',
@@ -102,5 +105,68 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     file: 'src/redis/connection/client.ts',
     find: ' || tracker !== null) return LINEARIZABLE',
     replace: ') return LINEARIZABLE',
+  }),
+  mutant('a pin covers every local replica', 'reads of another shard need a quorum', {
+    file: SHARD_REQUEST,
+    find: 'local === this.#routed.pinnedReplica',
+    replace: 'this.#routed.pinnedReplica',
+  }),
+  mutant('a pin follows a failed try of WATCH', 'has not answered the WATCH is not pinned', {
+    file: SHARD_REQUEST,
+    find: "if (response.kind === 'reply') onLocalRead(local);",
+    replace: 'onLocalRead(local);',
+  }),
+  mutant('a pin follows a forwarded WATCH', 'has not answered the WATCH is not pinned', {
+    file: SHARD_REQUEST,
+    find: '} else { this.#forward(node, forward);',
+    replace: '} else { if (local) this.#routed.onLocalRead?.(local); this.#forward(node, forward);',
+  }),
+  mutant('a pin follows a WATCH of several shards', 'keys in several shards pin no replica', {
+    file: SHARD_REQUEST,
+    find: "this.#handOver('spans-shards');",
+    replace:
+      "{ this.#routed.onLocalRead?.(routing.local(route.group)!); this.#handOver('spans-shards'); }",
+  }),
+  mutant('a pin outlasts a repeated WATCH', 'a later WATCH ends the pin', {
+    file: TRANSACTIONS,
+    find: 'client.pinnedReplica = null;',
+    replace: '',
+  }),
+  mutant('a pin outlasts a write', 'a write ends the pin', {
+    file: PIPELINE,
+    find: '!isPlainRead(pending)',
+    replace: 'false',
+  }),
+  mutant('a pin outlasts a blocking pop', 'a write ends the pin', {
+    file: PIPELINE,
+    find: '!isPlainRead(pending)',
+    replace: "!isPlainRead(pending) && !entry.spec.flags.includes('blocking')",
+  }),
+  mutant('a pin covers tracked reads', 'tracked reads need a quorum', {
+    file: PIPELINE,
+    find: 'this.#client.tracker === null ? this.#client.pinnedReplica : null',
+    replace: 'this.#client.pinnedReplica',
+  }),
+  mutant(
+    'a pin covers an EXEC without writes',
+    'another WATCH and an EXEC without writes need a quorum',
+    { file: PIPELINE, find: 'this.#client.pinnedReplica = null;', replace: '' },
+    { file: 'src/redis/connection/client.ts', find: 'this.pinnedReplica = null;', replace: '' },
+  ),
+  mutant(
+    'a pin covers the next WATCH',
+    'another WATCH and an EXEC without writes need a quorum',
+    { file: PIPELINE, find: 'this.#client.pinnedReplica = null;', replace: '' },
+    { file: TRANSACTIONS, find: 'client.pinnedReplica = null;', replace: '' },
+  ),
+  mutant('a pin is never used', 'gets a lease, and keeps it', {
+    file: 'src/server/auth/caller.ts',
+    find: 'pinnedReplica: routed.pinnedReplica,',
+    replace: '',
+  }),
+  mutant('a pipelined UNWATCH lets an earlier read rely on it', 'is not weakened', {
+    file: PIPELINE,
+    find: 'pending.followsWatch = client.watched !== null;',
+    replace: '',
   }),
 ];

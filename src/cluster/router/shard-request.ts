@@ -23,7 +23,7 @@
  *   is an idempotent operation (`#access`).
  */
 
-import { LINEARIZABLE, type RequestId } from '../../api/request.js';
+import { LEASE, LINEARIZABLE, type RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
@@ -396,10 +396,22 @@ export class ShardRequest {
         this.#localWaitEnd = (routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
       const waitUntil = waitsUntilDeadline ? deadline : this.#localWaitEnd;
       this.#traceTry(Phase.queue, route.group, node);
-      local.read({ work, mode, rangeEpoch, deadline, waitUntil, trace, done: this.#onResponse });
+      const localMode = local === this.#routed.pinnedReplica ? LEASE : mode;
+      const done = this.#localReadCallback(local);
+      local.read({ work, mode: localMode, rangeEpoch, deadline, waitUntil, trace, done });
     } else {
       this.#forward(node, forward);
     }
+  }
+
+  /** Returns the callback for one try on a local replica. See `Routed.onLocalRead`. */
+  #localReadCallback(local: LocalShard): (response: RouteResult) => void {
+    const { onLocalRead } = this.#routed;
+    if (onLocalRead === undefined) return this.#onResponse;
+    return (response) => {
+      if (response.kind === 'reply') onLocalRead(local);
+      this.#onResponse(response);
+    };
   }
 
   /** Handles the outcome of a try. `RouteResult` says what each kind means. */

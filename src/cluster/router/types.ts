@@ -8,6 +8,7 @@ import type { MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
+import type { LocalShard } from './routing-table.js';
 import type { WrittenBuckets } from './written-buckets.js';
 
 /** The permissions with which a request was admitted. */
@@ -68,6 +69,10 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly read: ReadMode;
   /** Sends a lease read to the leader even if this node has a follower, which would need a quorum. */
   readonly prefersLeader?: boolean | undefined;
+  /** A try of a read on this very replica may rely on the lease, whatever `read` is. See `Client.pinnedReplica`. */
+  readonly pinnedReplica?: LocalShard | null | undefined;
+  /** Called before the response, if one replica on this node has answered the whole read. */
+  readonly onLocalRead?: ((replica: LocalShard) => void) | undefined;
   /** On the node's monotonic clock. See `deadlineAfter` for the delays that extend it. */
   deadline: MonoMs;
   /** The user whose quotas the request counts against. Absent for the default user and the node. */

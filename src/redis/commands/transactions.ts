@@ -162,6 +162,7 @@ function watchDigest({ args, client }: LocalCall): string {
 async function watch(call: LocalCall): Promise<Reply> {
   const { client } = call;
   if (client.transaction !== null) return failure('ERR WATCH inside MULTI is not allowed');
+  client.pinnedReplica = null;
   if (client.failedWatch !== null && client.failedWatch === watchDigest(call))
     client.failedWatch = null;
   try {

@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { LEASE, LINEARIZABLE, type ReadMode } from '../../api/request.js';
 import type { Waiter } from '../../cluster/blocking/waiter.js';
+import type { LocalShard } from '../../cluster/router/routing-table.js';
 import { WrittenBuckets } from '../../cluster/router/written-buckets.js';
 import { socketAddress } from '../../common/address.js';
 import type { NameMap } from '../../common/map-key.js';
@@ -100,6 +101,22 @@ export class Client {
    * a digest of the keys if repeating that WATCH makes up for the failure.
    */
   failedWatch: string | null = null;
+  /**
+   * The replica on this node that answered the latest WATCH, after a quorum round. Plain reads may rely
+   * on its lease. Its applied state only grows, so even with a wrong clock they see nothing older than
+   * the WATCH did. That is all that EXEC needs, also for a key that is read but not watched:
+   *
+   * 1. A writer sets `data`, and then `version`.
+   * 2. The client watches `version`, and reads `data`.
+   * 3. If the WATCH saw the new `version`, the replica has the new `data` too. If not, EXEC aborts.
+   *
+   * No other replica gives that guarantee. If `data` is in another shard, its deposed leader may have
+   * missed step 1. For the same reason, each WATCH ends the pin of the one before. A write ends it too,
+   * because it may be applied by a new leader, and the connection must read its own writes.
+   *
+   * @see docs/adr/0047-short-leader-leases.md
+   */
+  pinnedReplica: LocalShard | null = null;
   /** The blocking command that is running. */
   waiter: BlockedCommand | null = null;
   /** The buckets with writes that WAIT has not yet found on every follower. */
@@ -142,6 +159,7 @@ export class Client {
     this.watched = null;
     this.watchedBytes = 0;
     this.failedWatch = null;
+    this.pinnedReplica = null;
   }
 
   /** Restores the state of a new connection (RESET). */
@@ -170,6 +188,8 @@ export interface Watched {
  * Reads rely on the leader's lease, and READONLY can allow stale ones. Neither applies while keys are
  * watched: EXEC validates the latest revisions, so the reads it depends on need a quorum too. So do those
  * of a tracking client, since a stale read could return a value whose invalidation has already been sent.
+ *
+ * The router makes one exception, for a single try at a time: see `Client.pinnedReplica`.
  */
 export function selectReadMode(
   { readonlyReads, watched, tracker }: Client,

@@ -18,6 +18,7 @@
 import { errorReply, isArrayReply, REPLY_LOST } from '../../api/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../../api/request.js';
 import { Waiter } from '../../cluster/blocking/waiter.js';
+import type { LocalShard } from '../../cluster/router/routing-table.js';
 import type { Requester, Routed, RoutedResponse } from '../../cluster/router/types.js';
 import type { WrittenBuckets } from '../../cluster/router/written-buckets.js';
 import { RkvError } from '../../common/errors.js';
@@ -376,6 +377,7 @@ export class Pipeline implements Requester {
     const { entry, args } = pending;
     pending.request = request;
     pending.followsWatch = client.watched !== null;
+    if (client.pinnedReplica !== null && !isPlainRead(pending)) client.pinnedReplica = null;
     pending.ordering = orderingOf(request, client.mode, this.#context.limits.order);
     // A gap takes precedence over a redirect, which would make the client run the command on
     // another node, ahead of the one that failed.
@@ -515,6 +517,8 @@ export class Pipeline implements Requester {
   /** Routes a request of a local command. */
   async #routeLocal(pending: PendingCommand, request: Request): Promise<RoutedResponse> {
     if (request.kind === 'batch') this.#beginTracking(pending, request);
+    // This request may be a write or that of a WATCH, and must not rely on a lease.
+    this.#client.pinnedReplica = null;
     const result = this.#gaps.refusesNew(pending)
       ? SKIPPED
       : await new Promise<RoutedResponse>((done) =>
@@ -564,6 +568,8 @@ export class Pipeline implements Requester {
       work,
       requestId: null,
       read,
+      pinnedReplica: this.#client.tracker === null ? this.#client.pinnedReplica : null,
+      onLocalRead: first.entry.fullName === 'watch' ? this.#pinReplica : undefined,
       deadline,
       onAudit,
       requester: this,
@@ -588,6 +594,10 @@ export class Pipeline implements Requester {
       },
     );
   }
+
+  readonly #pinReplica = (replica: LocalShard): void => {
+    this.#client.pinnedReplica = replica;
+  };
 
   /**
    * Counts a command as dropped if the cluster did not run it, and its client has left and cannot

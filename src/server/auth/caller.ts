@@ -151,6 +151,8 @@ export class Caller implements Authority {
       work: user === undefined ? work : scopeIdempotencyKeys(user, work),
       requestId,
       read,
+      pinnedReplica: routed.pinnedReplica,
+      onLocalRead: routed.onLocalRead,
       deadline,
       onAudit,
       onLong,

@@ -275,7 +275,6 @@ describe('a leader that was frozen together with its clocks', () => {
     const connect = openRedisPort(scenario.node(1).running!.resp!);
     const sessions = [
       ['PING', 'GET k'],
-      ['WATCH k', 'GET k'],
       ['HELLO 3\r\nCLIENT TRACKING ON', 'GET k'],
       ['PING', 'WATCH k'],
       ['PING', 'SET k three NX'],
@@ -305,6 +304,146 @@ describe('a leader that was frozen together with its clocks', () => {
     await acquireLease(scenario);
     await replaceWhilePaused(scenario, 'monotonic', 'wall');
     await expectNoStaleRead(scenario);
+  });
+});
+
+/** Opens a Redis connection to node 1. Commands are inline, and those of one packet are separated by `; `. */
+function connectToNode1(scenario: Scenario) {
+  const replies: RespValue[] = [];
+  const connection = openRedisPort(scenario.node(1).running!.resp!)((reply) => {
+    if (reply.kind !== 'push') replies.push(reply);
+  });
+  const send = (packet: string): void => {
+    replies.length = 0;
+    connection.onData(Buffer.from(`${packet.replaceAll('; ', '\r\n')}\r\n`));
+  };
+  const call = async (packet: string): Promise<void> => {
+    send(packet);
+    const count = packet.split('; ').length;
+    await scenario.until(`${packet} is answered`, () => replies.length === count);
+    expect(replies.filter(({ kind }) => kind === 'error')).toEqual([]);
+  };
+  return { replies, send, call };
+}
+
+describe('after WATCH', () => {
+  /** With two shards, the tag `{b}` is in the first and `{a}` in the second. */
+  const TWO_SHARDS = { options: { shards: 2 } };
+
+  /**
+   * Runs all but the last packet of each session on a connection of its own. Then replaces node 1 while
+   * its clocks are frozen, and sends the last packets. Node 1 can answer those only from its leases.
+   *
+   * @returns The sessions that have got an answer.
+   */
+  async function answeredByDeposedLeader(
+    scenario: Scenario,
+    sessions: readonly (readonly string[])[],
+  ): Promise<(readonly string[])[]> {
+    const connections = sessions.map(() => connectToNode1(scenario));
+    for (const [i, packets] of sessions.entries())
+      for (const packet of packets.slice(0, -1)) await connections[i]!.call(packet);
+    await scenario.makeLeader(1);
+    for (const key of ['{a}', '{b}']) await scenario.get(key, scenario.node(1));
+    await replaceWhilePaused(scenario, 'monotonic', 'wall');
+    for (const [i, packets] of sessions.entries()) connections[i]!.send(packets.at(-1)!);
+    await scenario.advance(50);
+    return sessions.filter((_, i) => connections[i]!.replies.length > 0);
+  }
+
+  /** The session that shows that node 1 does rely on its lease. */
+  const PINNED = ['WATCH {b}1', 'GET {b}2'];
+
+  async function expectQuorum(...sessions: (readonly string[])[]): Promise<void> {
+    const scenario = await open(TWO_SHARDS);
+    expect(await answeredByDeposedLeader(scenario, [PINNED, ...sessions])).toEqual([PINNED]);
+  }
+
+  it('a client that only runs transactions gets a lease, and keeps it', async () => {
+    const scenario = await open();
+    delayReplies(scenario, 20);
+    const { call } = connectToNode1(scenario);
+    const { reads } = replicaOn(scenario, 1)!.requests;
+    // The longest pause lets the lease end and the group become quiescent.
+    for (const pauseMs of [1000, 0, 0, 0, 0, 0, 0, 150, 300, 20_000]) {
+      await scenario.advance(pauseMs);
+      const before = reads.leaseReadCount;
+      await call('WATCH a');
+      const watchedAt = scenario.cluster.timeline.now;
+      for (const packet of ['GET a', 'GET b', 'GET a; MGET a b']) await call(packet);
+      expect(scenario.cluster.timeline.now - watchedAt).toBeLessThan(20);
+      await call('MULTI; SET a 1; EXEC');
+      expect(reads.leaseReadCount - before).toBe(3);
+    }
+  });
+
+  it('a stale read is no older than the WATCH, and its transaction aborts', async () => {
+    const scenario = await open();
+    const { replies, call } = connectToNode1(scenario);
+    await call('WATCH k');
+    await replaceWhilePaused(scenario, 'monotonic', 'wall');
+    await call('GET k');
+    expect(replies).toEqual([{ kind: 'bulk', bytes: Buffer.from('one') }]);
+    scenario.reconnect(1);
+    await scenario.converge();
+    await call('MULTI; SET k three; EXEC');
+    expect(await scenario.get('k')).toBe('two');
+  });
+
+  it('reads of another shard need a quorum', () =>
+    expectQuorum(
+      ['WATCH {b}1', 'GET {a}1'],
+      ['WATCH {b}1', 'MGET {b}1 {a}1'],
+      ['WATCH {b}1', 'RKV.SCAN a z'],
+    ));
+
+  it('a later WATCH ends the pin', () =>
+    expectQuorum(
+      ['WATCH {b}1', 'WATCH {a}1', 'GET {b}2'],
+      ['WATCH {b}1', 'WATCH {b}1', 'GET {b}2'],
+      ['WATCH {b}1', 'WATCH {b}2 {a}1', 'GET {b}2'],
+    ));
+
+  it('keys in several shards pin no replica', () =>
+    expectQuorum(['WATCH {b}1 {a}1', 'GET {b}1'], ['WATCH {b}1 {a}1', 'GET {a}1']));
+
+  it('a write ends the pin', () =>
+    expectQuorum(
+      ...['SET {b}2 v', 'BLPOP {b}list 0.01', 'FLUSHDB', 'EVAL "return 1" 0'].map((write) => [
+        'WATCH {b}1',
+        write,
+        'GET {b}2',
+      ]),
+    ));
+
+  it('tracked reads need a quorum', () =>
+    expectQuorum(
+      ['HELLO 3; CLIENT TRACKING ON; WATCH {b}1', 'GET {b}2'],
+      ['WATCH {b}1', 'HELLO 3; CLIENT TRACKING ON', 'GET {b}2'],
+    ));
+
+  it('another WATCH and an EXEC without writes need a quorum', () =>
+    expectQuorum(
+      ['WATCH {b}1', 'WATCH {b}2'],
+      ['WATCH {b}1', 'MULTI; GET {b}2', 'EXEC'],
+      ['WATCH {b}1', 'MULTI', 'EXEC'],
+    ));
+
+  it('a replica that has not answered the WATCH is not pinned', async () => {
+    const scenario = await open();
+    await scenario.makeLeader(2);
+    // Node 1 fails its own try of the WATCH, and forwards the next one.
+    const read = vi.spyOn(replicaOn(scenario, 1)!, 'read');
+    read.mockImplementationOnce(({ done }) => done({ kind: 'not-leader' }));
+    const pinnedAsFollower = ['WATCH other', 'GET k'];
+    const sessions = [['WATCH k', 'GET k'], pinnedAsFollower];
+    expect(await answeredByDeposedLeader(scenario, sessions)).toEqual([pinnedAsFollower]);
+  });
+
+  it('a read is not weakened by a later command that ends the WATCH', async () => {
+    const ends = ['UNWATCH', 'MULTI; DISCARD', 'EXEC with arguments', 'RESET'];
+    const sessions = ends.map((end) => ['WATCH {b}1', `GET {a}1; ${end}`]);
+    expect(await answeredByDeposedLeader(await open(TWO_SHARDS), sessions)).toEqual([]);
   });
 });
 
