@@ -138,6 +138,12 @@ const INVARIANTS = [
   'clients are served',
 ];
 
+const GUARDED_READ_COVERAGE = [
+  'checked: reads after WATCH',
+  ...['committed', 'aborted'].map((outcome) => `guarded reads: ${outcome}`),
+  ...['real lease', 'broken lease'].map((lease) => `pinned read: ${lease}`),
+];
+
 const TRANSACTION_OPERATIONS = [
   'transfer',
   'audit',
@@ -176,11 +182,13 @@ const TRANSACTION_COVERAGE: readonly string[] = [
   'tree: moved to another key',
   'tree: pages fetched',
   'watch: put',
+  ...GUARDED_READ_COVERAGE,
 ];
 
 const SWARM_COVERAGE: readonly string[] = [
   ...FEATURES.map((feature) => `feature: ${feature}`),
   ...BUGGIFY_COVERAGE,
+  ...GUARDED_READ_COVERAGE,
   ...[...INVARIANTS, 'delivered once'].map((name) => `checked: ${name}`),
   ...['LPOP', 'LMPOP', 'BLPOP'].map((name) => `delivered by: ${name}`),
   'client: sessionless write with unknown outcome',
@@ -214,6 +222,9 @@ const ORDINARY_COVERAGE: readonly string[] = [
   'read: follower',
   'read: lease',
   'read: sent to an isolated node',
+  ...GUARDED_READ_COVERAGE,
+  'pinned read: on a deposed leader',
+  'pinned read: missed a write after the WATCH',
   ...['lead', 'move', 'split', 'merge'].map((step) => `balancer: ${step}`),
   'members: simple',
   'members: joint',

@@ -40,6 +40,7 @@ import {
   type Survivor,
 } from './invariants/progress.js';
 import { ReadLayers } from './invariants/read-layers.js';
+import { ReadsAfterWatch } from './invariants/reads-after-watch.js';
 import { Repair } from './invariants/repair.js';
 import { Rewrites } from './invariants/rewrites.js';
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
@@ -50,6 +51,7 @@ import { LogMirror } from './node/log-mirror.js';
 import { type Feature, planForSeed } from './plan.js';
 import { type Backup, BackupWorkload, stringOf } from './workload/backups.js';
 import type { Outcome } from './workload/client.js';
+import { GuardedReadWorkload, hasGuardedReads } from './workload/guarded-reads.js';
 import { latin1 } from './workload/operation.js';
 import { ORDERED_KEYS, PipelineWorkload } from './workload/pipelines.js';
 import { QueueWorkload } from './workload/queues.js';
@@ -98,6 +100,7 @@ export class Run {
   readonly connectionOrder = new ConnectionOrder();
   readonly deliveries = new Deliveries();
   readonly watches = new Watches();
+  readonly readsAfterWatch = new ReadsAfterWatch();
   readonly slots = new SlotsOwnedOnce();
   readonly sessions = new AtMostOnce();
   readonly expectedErrors = new ExpectedErrors();
@@ -118,6 +121,7 @@ export class Run {
   readonly watchers: WatchWorkload;
   readonly pipelines: PipelineWorkload;
   readonly queues: QueueWorkload;
+  readonly guardedReads: GuardedReadWorkload;
   readonly seed: number;
   readonly feed: FeedFollower;
   operations = 0;
@@ -149,6 +153,7 @@ export class Run {
       this.connectionOrder,
       this.deliveries,
       this.watches,
+      this.readsAfterWatch,
       this.cleanStores,
       this.expectedErrors,
       this.normalLatency,
@@ -175,6 +180,11 @@ export class Run {
     const context = { ...this.triggerWatchers, backups };
     this.nemesis = new Nemesis(this.cluster, this.cluster.rng.fork(), context);
     this.watchers = new WatchWorkload(this.cluster, this.watches, new Rng(seed + 1).fork());
+    this.guardedReads = new GuardedReadWorkload(
+      this.cluster,
+      this.readsAfterWatch,
+      new Rng(seed + 8).fork(),
+    );
     this.pipelines = new PipelineWorkload(
       this.cluster,
       this.connectionOrder,
@@ -219,6 +229,7 @@ export class Run {
     if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
     if (swarm?.has('queues')) this.queues.start();
     if (followsFeed(this.seed)) this.feed.start();
+    if (hasGuardedReads(this.seed)) this.guardedReads.start();
     trackClockLag(cluster);
     if (lastingFault !== null) return runLastingFault(cluster, lastingFault, this.normalLatency);
     await cluster.run(cluster.plan.faultPhase.from);
@@ -263,6 +274,7 @@ export class Run {
     this.watchers.isHealing = true;
     this.pipelines.stop();
     this.queues.stop();
+    this.guardedReads.stop();
     this.feed.finish();
     for (const client of cluster.clients) client.stop();
     if (cluster.plan.damage) this.isBeyondRepair = !(await this.repair.wait(cluster));
