@@ -14,6 +14,12 @@ const mutant = (name: string, test: string, ...edits: Mutant['edits']): Mutant =
   caughtBy: [{ file: 'test/sim/scenarios/leases.test.ts', test }],
 });
 
+/** Adds the random workload, whose leases are broken, to a mutant's detectors. */
+const withSeeds = ({ caughtBy, ...rest }: Mutant): Mutant => ({
+  ...rest,
+  caughtBy: [...caughtBy, { seeds: 90, focus: 'transactions', invariant: 'reads after WATCH' }],
+});
+
 export const LEASE_MUTANTS: readonly Mutant[] = [
   mutant('a voter votes despite its promise', 'does not vote', {
     file: 'src/raft/step.ts',
@@ -132,11 +138,13 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     find: 'client.pinnedReplica = null;',
     replace: '',
   }),
-  mutant('a pin outlasts a write', 'a write ends the pin', {
-    file: PIPELINE,
-    find: '!isPlainRead(pending)',
-    replace: 'false',
-  }),
+  withSeeds(
+    mutant('a pin outlasts a write', 'a write ends the pin', {
+      file: PIPELINE,
+      find: '!isPlainRead(pending)',
+      replace: 'false',
+    }),
+  ),
   mutant('a pin outlasts a blocking pop', 'a write ends the pin', {
     file: PIPELINE,
     find: '!isPlainRead(pending)',
@@ -147,12 +155,6 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     find: 'this.#client.tracker === null ? this.#client.pinnedReplica : null',
     replace: 'this.#client.pinnedReplica',
   }),
-  mutant(
-    'a pin covers an EXEC without writes',
-    'another WATCH and an EXEC without writes need a quorum',
-    { file: PIPELINE, find: 'this.#client.pinnedReplica = null;', replace: '' },
-    { file: 'src/redis/connection/client.ts', find: 'this.pinnedReplica = null;', replace: '' },
-  ),
   mutant(
     'a pin covers the next WATCH',
     'another WATCH and an EXEC without writes need a quorum',

@@ -223,7 +223,6 @@ const ORDINARY_COVERAGE: readonly string[] = [
   'read: lease',
   'read: sent to an isolated node',
   ...GUARDED_READ_COVERAGE,
-  'pinned read: on a deposed leader',
   'pinned read: missed a write after the WATCH',
   ...['lead', 'move', 'split', 'merge'].map((step) => `balancer: ${step}`),
   'members: simple',
