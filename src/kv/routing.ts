@@ -7,6 +7,9 @@ import type { EpochMs } from '../common/time.js';
 import type { Epoch, GroupId } from '../shard/ids.js';
 import type { ShardWork } from './operation.js';
 
+/** A consistency that shows every acknowledged write. */
+export type CurrentRead = Exclude<ReadConsistency, { kind: 'stale' }>;
+
 /** What one node forwards to another. The receiver does not forward it further unless `relay` is set. */
 export type ForwardRequest =
   | {
@@ -17,6 +20,12 @@ export type ForwardRequest =
       readonly requestId: RequestId | null;
       /** Set after `busy`, to the time of the first try. The write keeps that rank among the waiters. */
       readonly waitingSince?: EpochMs | undefined;
+      /**
+       * Lets the leader answer with this consistency, and without a log entry, if the request turns out
+       * to be read-like (see `isReadLike`). Nothing then records the request ID, so the sender may set
+       * this only if no other try of the request can still arrive.
+       */
+      readonly asRead?: CurrentRead | undefined;
       /** Set if the sender knows no leader. The receiver may forward the write one more hop. */
       readonly relay?: true;
     }

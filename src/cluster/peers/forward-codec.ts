@@ -31,7 +31,7 @@ import {
   onceRequest,
   type SingleRequest,
 } from '../../kv/request.js';
-import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
+import type { CurrentRead, ForwardRequest, RouteResult } from '../../kv/routing.js';
 import { MAX_SCRIPT_BYTES, SOURCE_DIGEST_LENGTH, sourceId } from '../../kv/scripting/source.js';
 import { epoch, groupId } from '../../shard/ids.js';
 import { IncomingSources, OutgoingSources, type SourceCache } from './forwarded-sources.js';
@@ -306,6 +306,7 @@ export function encodeForward(
     writer.flag(forward.requestId !== null);
     if (forward.requestId !== null) writeRequestId(writer, forward.requestId);
     writer.varint(forward.waitingSince ?? 0);
+    writer.byte(forward.asRead === undefined ? WRITE : READ_KINDS[forward.asRead.kind]);
   } else {
     if (forward.mode.kind === 'stale') writer.varint(Math.floor(forward.mode.maxStalenessMs));
     writer.varint(forward.rangeEpoch ?? 0);
@@ -334,8 +335,10 @@ export function* decodeForwardInSteps(
   if (kind === WRITE || kind === RELAYED_WRITE) {
     const requestId = reader.flag() ? readRequestId(reader) : null;
     const waitingSince = (reader.varint() as EpochMs) || undefined;
+    const answerKind = reader.byte();
+    const asRead = answerKind === WRITE ? undefined : currentRead(answerKind);
     const work = yield* readWork(reader, sources);
-    const write = { kind: 'write', group, work, requestId, waitingSince } as const;
+    const write = { kind: 'write', group, work, requestId, waitingSince, asRead } as const;
     return { forward: kind === WRITE ? write : { ...write, relay: true }, timeoutMs };
   }
   const mode = readMode(reader, kind);
@@ -346,9 +349,14 @@ export function* decodeForwardInSteps(
 }
 
 function readMode(reader: ByteReader, kind: number): ReadConsistency {
+  return kind === STALE_READ
+    ? { kind: 'stale', maxStalenessMs: reader.varint() }
+    : currentRead(kind);
+}
+
+function currentRead(kind: number): CurrentRead {
   if (kind === READ) return LINEARIZABLE;
   if (kind === LEASE_READ) return LEASE;
-  if (kind === STALE_READ) return { kind: 'stale', maxStalenessMs: reader.varint() };
   throw new MalformedRecord(`forward kind ${kind}`);
 }
 

@@ -202,8 +202,8 @@ export function serveForwards(
     } else if (replica === undefined) {
       done({ kind: 'not-leader' });
     } else if (forward.kind === 'write') {
-      const { work, requestId, waitingSince } = forward;
-      replica.write({ work, requestId, waitingSince, deadline, trace, done });
+      const { work, requestId, waitingSince, asRead } = forward;
+      replica.write({ work, requestId, waitingSince, asRead, deadline, trace, done });
     } else {
       const { work, mode, rangeEpoch } = forward;
       replica.read({ work, mode, rangeEpoch, deadline, trace, done });

@@ -129,8 +129,9 @@ export class ScriptRouter implements Router {
         done(new RkvError('LIMIT', `the group and its scripts exceed ${MAX_REQUEST_BYTES} bytes`));
         return;
       }
-      // A write sees the latest data whatever the client's read mode is, also if it has become a read.
-      const read = work.isWrite || readsCodeByLease(routed, commands) ? LINEARIZABLE : routed.read;
+      // A write that has become a read must see the latest data, whatever the client's read mode is.
+      const hasBecomeRead = work.isWrite && !rewritten.isWrite;
+      const read = hasBecomeRead || readsCodeByLease(routed, commands) ? LINEARIZABLE : routed.read;
       this.#router.execute({ ...routed, read, work: { ...rewritten, bytes } }, (response) => {
         if (response instanceof RkvError) return done(response);
         const stale: CacheName[] = [];

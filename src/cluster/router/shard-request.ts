@@ -21,6 +21,7 @@
  * - Every try has the same request ID, by which the shard deduplicates it.
  * - No error may say that the write was not applied. It can only fail with `OUTCOME_UNKNOWN`, unless it
  *   is an idempotent operation (`#access`).
+ * - The leader must log its reply even if it changes nothing (`#asRead`).
  */
 
 import { LEASE, LINEARIZABLE, type RequestId } from '../../api/request.js';
@@ -32,6 +33,7 @@ import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/op
 import {
   BUSY_AFTER_MS,
   type Completed,
+  type CurrentRead,
   type ForwardRequest,
   type Replied,
   type RouteResult,
@@ -304,20 +306,37 @@ export class ShardRequest {
     return this.#mayBeApplied && this.#access === 'write';
   }
 
+  /**
+   * See `ForwardRequest.asRead`. This must be decided anew for each try:
+   *
+   * 1. Try 1 of an RPOP is delayed on its way to the leader, and this node sends try 2.
+   * 2. Try 2 finds the list empty. Suppose that it leaves no record. The client gets nil.
+   * 3. Another client pushes a job. Try 1 arrives and pops it, and no client receives it.
+   *
+   * A client with its own request ID may have sent an earlier try through another node.
+   */
+  get #asRead(): CurrentRead | undefined {
+    if (this.#mayBeApplied || this.#givenRequestId !== null) return undefined;
+    return this.#routed.read.kind === 'lease' ? LEASE : LINEARIZABLE;
+  }
+
   #write(route: ShardRoute): void {
     const { routing } = this.#context;
     const { work, deadline, trace, requester } = this.#routed;
     requester?.written?.add(route.range);
     const requestId = this.#requestId(route.group);
     const waitingSince = this.#waitingSince;
+    const asRead = this.#asRead;
     const local = routing.local(route.group);
     if (local !== null && isLeading(local)) {
       this.#traceTry(Phase.queue, route.group, routing.node);
-      local.write({ work, requestId, waitingSince, deadline, trace, done: this.#onResponse });
+      const done = this.#onResponse;
+      local.write({ work, requestId, waitingSince, asRead, deadline, trace, done });
       return;
     }
     const node = routing.leader(route.group);
-    const forward = { kind: 'write', group: route.group, work, requestId, waitingSince } as const;
+    const { group } = route;
+    const forward = { kind: 'write', group, work, requestId, waitingSince, asRead } as const;
     if (node === null) this.#relay(route, { ...forward, relay: true });
     // The routing table names this node, but its replica cannot act as the leader at the moment.
     else if (node === routing.node) this.#retry();

@@ -78,6 +78,7 @@ const popCommand = (name: string, end: ListEnd): CommandSpec => ({
   arity: -2,
   ...flagsAndAcl('list', 'write', 'fast'),
   keys: KEY_SPECS.POP,
+  isPop: true,
   since: '1.0.0',
   complexity: 'O(log N) per element',
   summary: `Takes elements from the ${END_NAMES[end]} of a list.`,
@@ -99,6 +100,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   popCommand('rpop', 'RIGHT'),
   {
     name: 'lmpop',
+    isPop: true,
     arity: -4,
     ...flagsAndAcl('list', 'write', 'slow'),
     keys: KEY_SPECS.MOVABLE_POP,
@@ -117,6 +119,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   },
   {
     name: 'lmove',
+    isPop: true,
     arity: 5,
     ...flagsAndAcl('list', 'write-denyoom', 'slow'),
     keys: KEY_SPECS.SOURCE_AND_DESTINATION,
@@ -127,6 +130,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   },
   {
     name: 'rpoplpush',
+    isPop: true,
     arity: 3,
     ...flagsAndAcl('list', 'write-denyoom', 'slow'),
     keys: KEY_SPECS.SOURCE_AND_DESTINATION,

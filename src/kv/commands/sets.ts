@@ -200,6 +200,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   },
   {
     name: 'spop',
+    isPop: true,
     arity: -2,
     ...flagsAndAcl('set', 'write', 'fast'),
     keys: KEY_SPECS.POP,

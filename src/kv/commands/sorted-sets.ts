@@ -191,6 +191,7 @@ const popCommand = (name: string, end: 'MIN' | 'MAX'): CommandSpec => ({
   arity: -2,
   ...flagsAndAcl('sorted-set', 'write', 'fast'),
   keys: KEY_SPECS.POP,
+  isPop: true,
   since: '5.0.0',
   complexity: 'O(log N) per member',
   summary: `Takes the members with the ${end === 'MIN' ? 'lowest' : 'highest'} scores.`,
@@ -599,6 +600,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   popCommand('zpopmax', 'MAX'),
   {
     name: 'zmpop',
+    isPop: true,
     arity: -4,
     ...flagsAndAcl('sorted-set', 'write', 'slow'),
     keys: KEY_SPECS.MOVABLE_POP,

@@ -139,6 +139,8 @@ export interface CommandSpec extends BaseSpec {
   readonly writtenKeys?: (args: Args) => ReadonlySet<number> | null;
   /** Exempts a call of a `denyoom` command from being rejected on a nearly full disk. */
   readonly allowsFullDisk?: (args: Args) => boolean;
+  /** Takes elements from a key, and is only a read if that key is missing. See `isReadLike`. */
+  readonly isPop?: true;
   /** Limits its own work, and is exempt from the budget. */
   readonly isBounded?: true;
   /** The keys and channels needed, if they do not follow from `keys`. May throw `CommandError`. */

@@ -4,7 +4,8 @@
  *
  * Each evaluation sees the batches of all earlier ones. The caller must therefore propose every
  * batch, in order, or discard the evaluator. An outcome may be reported only once an entry proposed
- * after the evaluation has been applied, since it can depend on batches that never commit.
+ * after the evaluation has been applied, since it can depend on batches that never commit. `ReadLike` is
+ * the exception.
  *
  * Work takes one of three paths: `#runRequest` for a client's command, script or group, `#flush`
  * for FLUSHDB and FLUSHALL, and `#runOperation` for a step of a cross-shard transaction, a restore
@@ -50,7 +51,13 @@ import {
 } from '../participant/participant.js';
 import type { Reservations } from '../participant/reservations.js';
 import { type CommandRequest, coveredBuckets, type Request } from '../request.js';
-import { type Completed, type RouteResult, replied } from '../routing.js';
+import {
+  type Completed,
+  type CurrentRead,
+  type Replied,
+  type RouteResult,
+  replied,
+} from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';
 import type { Sessions } from '../sessions/sessions.js';
 import { toStoredResult } from '../sessions/stored-result.js';
@@ -74,6 +81,8 @@ export interface WriteRequest {
   readonly work: ShardWork;
   /** Null for idempotent writes, which are not deduplicated. */
   readonly requestId: RequestId | null;
+  /** See `ForwardRequest.asRead`. */
+  readonly asRead?: CurrentRead | undefined;
 }
 
 export type Outcome = Extract<RouteResult, { kind: 'reply' | 'completed' | 'refused' }>;
@@ -87,10 +96,21 @@ export interface Evaluated<Kind extends Outcome = Outcome> {
   readonly bytes: number;
 }
 
+/**
+ * The request has only read, and needs no batch. Its outcome may be reported once all earlier batches
+ * have been applied, and this replica has confirmed that it still leads.
+ */
+export interface ReadLike {
+  readonly kind: 'read-like';
+  readonly outcome: Replied;
+  readonly mode: CurrentRead;
+}
+
 type Refused = Evaluated<Extract<Outcome, { kind: 'refused' }>>;
 
 export type Evaluation =
   | Evaluated
+  | ReadLike
   /** Needs no log entry. */
   | Completed
   | Blocked
@@ -261,10 +281,11 @@ export class Evaluator {
    * @throws {StoreFailed} If a read fails between two batches. The evaluator must then be discarded.
    */
   evaluate(
-    { work, requestId }: WriteRequest,
+    write: WriteRequest,
     time: RunContext,
     waiters: readonly QueuedWaiter[] = NOTHING,
   ): Evaluation {
+    const { work } = write;
     const suspended = this.#suspended.get(work);
     const source = suspended ?? this.#newSource(work, time);
     // A merge can raise the revision.
@@ -276,7 +297,7 @@ export class Evaluator {
     const revision = this.#revision;
     let evaluation: Evaluation;
     try {
-      evaluation = this.#evaluate(source, requestId, waiters);
+      evaluation = this.#evaluate(source, write, waiters);
     } catch (error) {
       // A batch that has been accepted cannot be taken back.
       if (!isReadFailure(error) || this.#revision !== revision) throw error;
@@ -306,7 +327,7 @@ export class Evaluator {
 
   #evaluate(
     source: ShardSource,
-    requestId: RequestId | null,
+    write: WriteRequest,
     waiters: readonly QueuedWaiter[],
   ): Evaluation {
     const { work } = source;
@@ -314,8 +335,8 @@ export class Evaluator {
     if (this.isPaused && !isTxnOperation(work)) return PAUSED;
     // Only keyspace-wide commands have a plan, and only the flushes among them write.
     if (work.kind === 'command' && work.spec.plan !== undefined)
-      return this.#flush(work, requestId, source.now);
-    if (isRequest(work)) return this.#runRequest(source, work, requestId);
+      return this.#flush(work, write.requestId, source.now);
+    if (isRequest(work)) return this.#runRequest(source, work, write);
     if ('items' in work && !work.items.every(this.#owns)) return MOVED;
     return source.runOperation(() => this.#runOperation(source, work, waiters)) as Evaluation;
   }
@@ -323,7 +344,8 @@ export class Evaluator {
   readonly #owns = ({ bucket }: { bucket: number }): boolean =>
     contains(this.#state.descriptor.range, bucket);
 
-  #runRequest(source: ShardSource, request: Request, requestId: RequestId | null): Evaluation {
+  #runRequest(source: ShardSource, request: Request, write: WriteRequest): Evaluation {
+    const { requestId, asRead } = write;
     const bucket = request.primaryBucket;
     if (!contains(this.#state.descriptor.range, bucket)) return MOVED;
     const rejection = this.#checkSession(requestId, source.now);
@@ -355,6 +377,10 @@ export class Evaluator {
       return blockedOnKey(this.#locks, handled.locks[0], handled.ref, request);
     if (handled.kind !== 'ran') return handled as Evaluation;
     const { result, writes } = handled;
+    // If the request has seen a key expire, an entry must record the time. The key could otherwise come
+    // back under a leader whose clock is behind.
+    if (asRead !== undefined && handled.isReadLike && !source.needsLogTime)
+      return { kind: 'read-like', outcome: replied(result), mode: asRead };
     // The rest cannot be interrupted. It reads only what the handler has just read.
     source.blockOnReads();
     if (source.isDiskLow) {

@@ -129,6 +129,8 @@ export class ShardSource implements TxnSource {
   revision = 0 as Revision;
   /** The keys to load for an operation if one of them is cold. A request declares its own. */
   keysToLoad: readonly KeyRef[] = [];
+  /** Whether this run of a write has relied on an expiry that only its own entry would make permanent. */
+  needsLogTime = false;
 
   readonly work: ShardWork;
   #logTimeSynced = false;
@@ -187,6 +189,7 @@ export class ShardSource implements TxnSource {
     this.#firstRef = null;
     this.#mustBlock = false;
     this.#hasReadLockedKey = false;
+    this.needsLogTime = false;
   }
 
   /** Prepares to turn mutations into the key writes of `revision`, which must not be interrupted. */
@@ -245,8 +248,12 @@ export class ShardSource implements TxnSource {
 
   isExpired(expiresAt: EpochMs): boolean {
     if (expiresAt > this.now) return false;
-    // A write's own entry advances log time to `now`.
-    if (this.#isWrite || expiresAt <= this.#state.descriptor.clusterTime) return true;
+    if (expiresAt <= this.#state.descriptor.clusterTime) return true;
+    if (this.#isWrite) {
+      // A write's own entry advances log time to `now`.
+      this.needsLogTime = true;
+      return true;
+    }
     return this.#logTimeSynced ? false : this.#interrupt({ kind: 'needs-time' });
   }
 

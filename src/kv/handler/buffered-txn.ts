@@ -22,7 +22,7 @@ import { createPrng, type Prng } from '../../common/prng.js';
 import type { EpochMs } from '../../common/time.js';
 import { keyBucket } from '../../shard/slot.js';
 import { runImport } from '../commands/import.js';
-import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
+import { type Args, type CommandSpec, fitsArity, isWrite, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { ATOMIC, runAtomic, runOnce } from '../commands/transaction.js';
 import type { BatchMember, BatchRequest, SingleRequest } from '../request.js';
@@ -96,6 +96,8 @@ export class BufferedTxn implements Txn, KeyOwner {
   steps = 0;
   /** The writes of a successful `run`. */
   mutations = NO_MUTATIONS;
+  /** Whether `call` has run a write command, even one that failed or changed nothing. */
+  hasCalledWrite = false;
   readonly #seed: number;
   readonly #budget: Budget;
   #maxSteps: number;
@@ -130,6 +132,11 @@ export class BufferedTxn implements Txn, KeyOwner {
 
   get replyStream(): ReplyStream | undefined {
     return this.undoLog === null ? this.#budget.replyStream : undefined;
+  }
+
+  /** Whether any key that the request has opened exists. */
+  get hasExistingKey(): boolean {
+    return this.#keys.some((key) => key.exists);
   }
 
   get random(): Prng {
@@ -189,6 +196,7 @@ export class BufferedTxn implements Txn, KeyOwner {
       if (spec === undefined)
         throw new CommandError(`ERR unknown command '${name}'`, 'UNKNOWN_COMMAND');
       if (!fitsArity(spec, args)) throw wrongArity(name);
+      if (isWrite(spec)) this.hasCalledWrite = true;
       if (this.#reporter !== null && spec.flags.includes('readonly'))
         for (const i of keyIndexes(spec, args)) this.#reporter.onRead(args[i] as Uint8Array);
       return this.#runHandler(spec, command);

@@ -14,7 +14,7 @@ import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Tree } from '../../storage/tree/tree.js';
-import type { GroupRequest, Request } from '../request.js';
+import type { GroupRequest, Request, SingleRequest } from '../request.js';
 import { leafBytesFor, PendingPages, toTreeResult } from '../tree-write.js';
 import { type Budget, OVER_BUDGET } from './budget.js';
 import { BufferedTxn } from './buffered-txn.js';
@@ -36,6 +36,8 @@ export interface Execution {
   readonly result: Result;
   /** A non-empty list for each request that wrote. List `i` gets revision `source.revision + i`. */
   readonly writes: readonly (readonly Mutation[])[];
+  /** Whether `isReadLike` holds for every request that ran. */
+  readonly isReadLike: boolean;
 }
 
 /** A group ends before the member with which its replies and writes would exceed this. */
@@ -57,14 +59,36 @@ export function execute(
   if (request.kind === 'group') return executeGroup(source, request, seed, budget, shouldEnd);
   const txn = new BufferedTxn(source, seed, budget);
   const result = txn.run(request);
-  return { kind: 'ran', result, writes: txn.mutations.length === 0 ? NO_WRITES : [txn.mutations] };
+  const writes = txn.mutations.length === 0 ? NO_WRITES : [txn.mutations];
+  return { kind: 'ran', result, writes, isReadLike: isReadLike(request, txn, result) };
+}
+
+/**
+ * Whether a request that has run may be answered like a read, without a log entry. That holds for a read,
+ * for a script that has called no write command, and for a pop that has found no key.
+ *
+ * It is not enough that a request has changed nothing. Suppose that a wrong clock lets a deposed leader
+ * trust its lease, and that its successor has created a key. A DEL on the old leader finds no key. If it
+ * were acknowledged there, the key would outlive its deletion. A read or an empty pop in its place is only
+ * stale, and the client's next one finds the key.
+ *
+ * @see docs/adr/0064-read-like-writes.md
+ */
+function isReadLike(request: SingleRequest, txn: BufferedTxn, result: SingleResult): boolean {
+  if (txn.mutations.length > 0 || txn.hasCalledWrite || request.kind !== 'command') return false;
+  // Messages and key reports take effect outside the shard, and only after a commit.
+  if (result.messages !== undefined || result.keyReport !== undefined) return false;
+  const { isPop, group, hasUndeclaredKeys } = request.spec;
+  if (isPop) return !txn.hasExistingKey;
+  const isScript = group === 'scripting' && hasUndeclaredKeys === true;
+  return isScript || !request.isWrite;
 }
 
 /** The outcome of a request whose handler has a bug. */
 export function failedExecution(request: Request, { message }: Error): Execution {
   const name = request.kind === 'command' ? request.name : request.kind;
   const reply = errorReply('INTERNAL', `ERR internal error in '${name}': ${message}`);
-  return { kind: 'ran', result: { reply }, writes: NO_WRITES };
+  return { kind: 'ran', result: { reply }, writes: NO_WRITES, isReadLike: false };
 }
 
 function executeGroup(
@@ -78,26 +102,34 @@ function executeGroup(
   const results: Recorded<SingleResult>[] = [];
   let bytes = 0;
   let steps = 0;
+  let areReadLike = true;
   for (const member of members) {
     const txn = new BufferedTxn(overlay, seed + results.length, budget);
-    let result: Recorded<SingleResult>;
+    let own: SingleResult;
     try {
-      result = toRecorded(txn.run(member));
+      own = txn.run(member);
     } catch (thrown) {
       // The group ends before a member that exceeds the budget.
       if (thrown === OVER_BUDGET && results.length > 0) break;
       throw thrown;
     }
     if (shouldEnd?.()) break;
+    const result = toRecorded(own);
     bytes += replyBytes(result);
     for (const mutation of txn.mutations) bytes += mutationBytes(mutation);
     if (bytes > MAX_GROUP_OUTPUT_BYTES && results.length > 0) break;
     results.push(result);
+    areReadLike &&= isReadLike(member, txn, own);
     if (txn.mutations.length > 0) overlay.writes.push(txn.mutations);
     steps += txn.steps;
     if (bytes > MAX_GROUP_OUTPUT_BYTES || steps > budget.steps) break;
   }
-  return { kind: 'ran', result: { memberResults: results }, writes: overlay.writes };
+  return {
+    kind: 'ran',
+    result: { memberResults: results },
+    writes: overlay.writes,
+    isReadLike: areReadLike,
+  };
 }
 
 /** A key that an earlier member has written. */

@@ -74,7 +74,7 @@ export class PendingRequests {
     if (this.#writes !== null) return this.#writes;
     const { group, raft } = this.#replica;
     const id = `${group}.${raft.status().term}.${this.#writeQueueCount++}`;
-    this.#writes = new WriteQueue(this.#context, this.#replica, stateMachine, id);
+    this.#writes = new WriteQueue(this.#context, this.#replica, stateMachine, id, this.reads);
     return this.#writes;
   }
 

@@ -21,6 +21,9 @@
  * locks are granted and released without waiting for a Raft round trip. They are evaluated on
  * arrival, and their entries are proposed in the next round.
  *
+ * A request that turns out to have only read needs no entry, and is answered like a read
+ * (`#answerAsRead`).
+ *
  * A batch is valid only on top of those evaluated before it. Entries are therefore proposed in
  * evaluation order and never dropped individually: one that Raft rejects is held and offered again.
  * A queue serves one term and one state machine, and is then closed with everything in it.
@@ -48,6 +51,7 @@ import {
   type Evaluation,
   Evaluator,
   type Outcome,
+  type ReadLike,
 } from '../../kv/evaluation/evaluator.js';
 import type { RunContext } from '../../kv/evaluation/shard-source.js';
 import { UNREADABLE } from '../../kv/evaluation/shard-source.js';
@@ -71,10 +75,21 @@ import type { LogIndex, Term } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import { pageMemory } from '../../storage/tree/page.js';
 import { KeyOrder } from './key-order.js';
-import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from './types.js';
+import type {
+  PendingRead,
+  PendingWrite,
+  ReplicaContext,
+  ReplicaHandle,
+  ShardResult,
+} from './types.js';
 
 /** Offers an entry to Raft. */
 export type Propose = (payload: EntryPayload, bytes: Uint8Array) => ProposalResult;
+
+/** The replica's `ReadQueue`. */
+interface Reads {
+  add(read: PendingRead): boolean;
+}
 
 /** The answer to a coordinator on the leader's own node. */
 export type LocalLock = OperationResults['lock'] & {
@@ -140,6 +155,9 @@ function unloggedBytes({ patches, value, tree }: KeyWrite): number {
   return bytes;
 }
 
+/** A read that only confirms the replica's leadership. */
+const READ_NOTHING: OperationOf<'read-keys'> = { kind: 'read-keys', onLocked: 'fail', items: [] };
+
 const QUEUED_OVERHEAD_BYTES = 48;
 
 const requestBytes = ({ work, isOvertaking }: QueuedWrite): number =>
@@ -188,6 +206,7 @@ export class WriteQueue {
   readonly evaluator: Evaluator;
   readonly #context: ReplicaContext;
   readonly #replica: ReplicaHandle;
+  readonly #reads: Reads;
   /** Writes to evaluate, in order. Those that return from `#parked` or `#loading` go to the front. */
   #waiting: QueuedWrite[] = [];
   #waitingBytes = 0;
@@ -207,7 +226,7 @@ export class WriteQueue {
   readonly #unproposed: WriteEntry[] = [];
   /** Accepted by Raft, but not yet applied. In log order. */
   readonly #inFlight: WriteEntry[] = [];
-  /** The `memoryBytes` of the entries in `#unproposed` and `#inFlight`. */
+  /** The `memoryBytes` of the entries in `#unproposed` and `#inFlight`, and the replies in `#answerAsRead`. */
   #unappliedBytes = 0;
   /** Nothing is evaluated until this index is applied. */
   #barrierIndex: LogIndex;
@@ -223,7 +242,9 @@ export class WriteQueue {
     replica: ReplicaHandle,
     stateMachine: StateMachine,
     evaluatorId: string,
+    reads: Reads,
   ) {
+    this.#reads = reads;
     this.#context = context;
     this.#replica = replica;
     this.stateMachine = stateMachine;
@@ -408,6 +429,7 @@ export class WriteQueue {
     this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
     if (evaluation.kind !== 'loading') this.#leaveKeyOrder(pending);
     if (evaluation.kind === 'evaluated') this.#addToEntry(pending, evaluation, time.now);
+    else if (evaluation.kind === 'read-like') this.#answerAsRead(pending, evaluation, time.now);
     else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, time.now);
     else if (evaluation.kind === 'loading') this.#startLoad(pending, evaluation.load);
     else if (evaluation === DISK_FULL) pending.done(this.#replica.diskFullRefusal());
@@ -710,6 +732,49 @@ export class WriteQueue {
       this.#replica.throttle.quotaBytes -= bytes;
     entry.memoryBytes += memoryBytes;
     this.#unappliedBytes += memoryBytes;
+  }
+
+  /**
+   * Answers a request that has only read, without a log entry of its own. Two things must be true first:
+   *
+   * 1. This replica was still the leader after the evaluation. Otherwise the reply could lack a write that
+   *    a new leader has acknowledged. An empty read confirms that, by the lease or by a ReadIndex round.
+   * 2. The entries that the evaluation has seen are applied. Otherwise the reply could show a write that
+   *    never commits.
+   *
+   * The request waits for those entries instead of adding one. If it added one, the next request would
+   * find that entry in flight and do the same, and a few polling clients would keep the log busy forever.
+   */
+  #answerAsRead(pending: QueuedWrite, { outcome, mode }: ReadLike, timestamp: EpochMs): void {
+    // An entry is about to be proposed anyway, and its commit proves both.
+    if (this.#unproposed.length > 0) {
+      this.#addToEntry(pending, { kind: 'evaluated', outcome, batches: [], bytes: 0 }, timestamp);
+      return;
+    }
+    const { waitingSince, deadline, trace } = pending;
+    if (waitingSince !== undefined) this.evaluator.reservations?.release(waitingSince);
+    const lastSeen = this.#inFlight.at(-1);
+    const memoryBytes = 2 * replyBytes(outcome);
+    this.#unappliedBytes += memoryBytes;
+    const done = (confirmation: ShardResult): void => {
+      this.#unappliedBytes -= memoryBytes;
+      if (confirmation.kind !== 'completed') pending.done(confirmation);
+      // A replica that has stepped down can still complete a read, by asking the new leader.
+      else if (this.#isClosed) pending.done({ kind: 'not-leader' });
+      else if (lastSeen !== undefined && this.#inFlight.includes(lastSeen)) {
+        trace?.enter(Phase.replication);
+        lastSeen.requests.push(pending);
+        lastSeen.outcomes.push(outcome);
+        lastSeen.memoryBytes += memoryBytes;
+        this.#unappliedBytes += memoryBytes;
+      } else pending.done(outcome);
+      // Evaluation may have paused for the reply's memory.
+      if (this.#waiting.length > 0) this.#replica.wake();
+    };
+    if (!this.#reads.add({ work: READ_NOTHING, mode, deadline, trace, done }))
+      done({ kind: 'refused', code: 'OVERLOADED' });
+    // A round of writes is followed by `ReadQueue.submit`, but an overtaking operation is not.
+    else if (pending.blocked !== undefined) this.#replica.wake();
   }
 
   /** Sets a write aside while its data is loaded. Writes to other keys overtake it. */

@@ -159,6 +159,10 @@ export interface Transport {
   /**
    * Sends a request to a peer. Rejects with a `CallError`, whose `outcome` says whether it may have
    * arrived.
+   *
+   * A request is delivered at most once, and is never sent again after a reconnect. It may arrive after it
+   * has failed with an unknown outcome. The router depends on this: an answered try of a write may have left
+   * no deduplication record, so a copy of that try would run again.
    */
   call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /**

@@ -62,6 +62,7 @@ async function lead(driver: Driver, commands: readonly Command[]): Promise<Entry
     replica as unknown as ReplicaHandle,
     driver.machine,
     'leader',
+    { add: () => false },
   );
   for (const work of commands.map(toWork))
     queue.add({ work, requestId: null, deadline: Infinity } as PendingWrite);

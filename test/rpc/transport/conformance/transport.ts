@@ -213,6 +213,30 @@ export function transportConformance(name: string, createFixture: () => Fixture)
       await expect(never).rejects.toMatchObject({ outcome: 'not-sent' });
     });
 
+    it.each(['connection', 'peer'])(
+      'delivers a call at most once, across a new %s',
+      async (what) => {
+        const received: string[] = [];
+        const onCall: Recorder['onCall'] = (_from, _method, body, respond) => {
+          received.push(Buffer.from(body).toString());
+          if (received.at(-1) === 'last') respond(body);
+        };
+        handlerB.onCall = onCall;
+        const unanswered = a.call(two, 1, Buffer.from('first'), 60_000).catch(() => undefined);
+        await until(() => received.length === 1, 'the first request');
+        if (what === 'connection') b.setPeers(new Map());
+        else await b.close();
+        await until(() => !a.connected(two), 'the disconnect');
+        if (what === 'peer') b = await fixture.open(2, 2, Object.assign(recorder(), { onCall }));
+        b.setPeers(fixture.addresses());
+        a.setPeers(fixture.addresses());
+        await until(() => a.connected(two) && b.connected(one), 'the second connection');
+        await a.call(two, 1, Buffer.from('last'), 60_000);
+        expect(received).toEqual(['first', 'last']);
+        await unanswered;
+      },
+    );
+
     it('reconnects to a restarted peer and drops messages for the old process', async () => {
       await b.close();
       await until(() => !a.connected(two), 'the disconnect');
