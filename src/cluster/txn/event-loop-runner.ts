@@ -125,7 +125,7 @@ export class EventLoopRunner {
     const { mode, footprint, request, seed } = this.#txn;
     if (mode.kind === 'rejecting') {
       const started = await attempt.fetch({ kind: 'start', items: [], queries: [] });
-      return started && { kind: 'ran', result: mode.result, writes: [], isReadLike: false };
+      return started && { kind: 'ran', result: mode.result, writes: [] };
     }
     const valueBytes = [...commandsOf(request.work)].every(isBlindWrite) ? 0 : INLINE_VALUE_BYTES;
     // A read has one mode for all its keys.

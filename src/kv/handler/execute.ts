@@ -37,7 +37,7 @@ export interface Execution {
   /** A non-empty list for each request that wrote. List `i` gets revision `source.revision + i`. */
   readonly writes: readonly (readonly Mutation[])[];
   /** Whether `isReadLike` holds for every request that ran. */
-  readonly isReadLike: boolean;
+  readonly isReadLike?: boolean;
 }
 
 /** A group ends before the member with which its replies and writes would exceed this. */
@@ -88,7 +88,7 @@ function isReadLike(request: SingleRequest, txn: BufferedTxn, result: SingleResu
 export function failedExecution(request: Request, { message }: Error): Execution {
   const name = request.kind === 'command' ? request.name : request.kind;
   const reply = errorReply('INTERNAL', `ERR internal error in '${name}': ${message}`);
-  return { kind: 'ran', result: { reply }, writes: NO_WRITES, isReadLike: false };
+  return { kind: 'ran', result: { reply }, writes: NO_WRITES };
 }
 
 function executeGroup(

@@ -158,7 +158,8 @@ describe('a read-like write', () => {
     writer.send(['SET', 'k', 'lost']);
     await scenario.advance(gapMs);
     const replies = reader.send(READ_K);
-    if (gapMs === 0) process.resume(false);
+    await scenario.advance(1);
+    process.resume();
     await replaceLeader(scenario);
     expect(replies).toEqual([]);
   });
