@@ -1,6 +1,29 @@
 /** Faults that aim at leader leases. */
+import type { Cluster } from '../cluster.js';
 import { proposeMetaCommand } from '../jobs.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
+
+/** Returns a function that heals the fault, or null if there is no leader. */
+function cutOffLeader({ nodes, network, timeline }: Cluster, rng: Rng, breaksLease: boolean) {
+  const leaders = nodes.filter(({ running }) =>
+    [...(running?.raftStore?.replicas.values() ?? [])].some(({ isLeader }) => isLeader),
+  );
+  if (leaders.length === 0) return null;
+  const leader = rng.pick(leaders);
+  const { id } = leader;
+  const peers = nodes.map((node) => node.id).filter((peer) => peer !== id);
+  timeline.log(`node ${id} loses its connections${breaksLease ? ', and trusts its lease' : ''}`);
+  if (breaksLease) leader.hasBrokenLease = true;
+  for (const peer of peers) {
+    network.cut(id, peer);
+    network.disconnect(id, peer, 'reset', 1);
+  }
+  return () => {
+    if (breaksLease) leader.hasBrokenLease = false;
+    for (const peer of peers) network.heal(id, peer);
+  };
+}
 
 export const LEASE_FAULTS: readonly Fault[] = [
   {
@@ -9,22 +32,15 @@ export const LEASE_FAULTS: readonly Fault[] = [
     weight: 3,
     focus: 'reads',
     durationMs: [300, 1_500],
-    inject({ nodes, network, timeline }, rng) {
-      const leaders = nodes.filter(({ running }) =>
-        [...(running?.raftStore?.replicas.values() ?? [])].some(({ isLeader }) => isLeader),
-      );
-      if (leaders.length === 0) return null;
-      const { id } = rng.pick(leaders);
-      const peers = nodes.map((node) => node.id).filter((peer) => peer !== id);
-      timeline.log(`node ${id} loses its connections`);
-      for (const peer of peers) {
-        network.cut(id, peer);
-        network.disconnect(id, peer, 'reset', 1);
-      }
-      return () => {
-        for (const peer of peers) network.heal(id, peer);
-      };
-    },
+    inject: (cluster, rng) => cutOffLeader(cluster, rng, false),
+  },
+  {
+    // As in a virtual machine that was frozen together with its clocks.
+    kind: 'deposed leader trusts its lease',
+    weight: 3,
+    focus: 'reads',
+    durationMs: [500, 1_500],
+    inject: (cluster, rng) => cutOffLeader(cluster, rng, true),
   },
   {
     kind: 'leases switched off and on',

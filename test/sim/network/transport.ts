@@ -396,8 +396,17 @@ export class Link {
     this.#transmit(from, 'call', encoded, decodeCalls, (to, lanes, received) => {
       const wire = from.network.wire(from.self, to.self);
       const keep = (): boolean => !this.#shouldDrop(from, wire, 'call');
+      // A call can be overtaken by its retry, but is never duplicated. See `Transport.call`.
+      const isOnTime = (request: CallFrame['requests'][number]): boolean => {
+        if (wire.reordering === 0 || !from.network.rng.permille(wire.reordering)) return true;
+        from.network.coverage.hit('network: call delayed');
+        to.process.schedule(from.network.rng.between(0, MAX_CALL_DELAY_MS), 'straggler', () => {
+          if (to.linkTo(from.self) === this) lanes.onCall({ requests: [request], responses: [] });
+        });
+        return false;
+      };
       lanes.onCall({
-        requests: received.requests.filter(keep),
+        requests: received.requests.filter(keep).filter(isOnTime),
         responses: received.responses.filter(keep),
       });
     });
@@ -474,6 +483,9 @@ export class Link {
     });
   }
 }
+
+/** Long enough for the sender to see a new leader, and to retry there. */
+const MAX_CALL_DELAY_MS = 600;
 
 const errorMessage = (error: unknown): string =>
   error instanceof Error ? error.message : 'refused';

@@ -70,6 +70,10 @@ export class SimNode {
   supervised = false;
   /** Partitioned from its peers but still reachable by clients. */
   isolated = false;
+  /** While set, a leader on this node answers read-like writes as if its lease never ended. */
+  hasBrokenLease = false;
+  /** When that last happened, in simulated time. */
+  brokenLeaseUsedAt = -Infinity;
   /** Fatal errors that the injected faults justify. */
   readonly expectedFatalErrors = new Set<ErrorCode>();
   /** Set if a test injects apply failures. Otherwise a halted replica is a bug. */

@@ -48,6 +48,7 @@ export class StepInterceptors {
     const add = replicas.set.bind(replicas);
     replicas.set = (group, replica) => {
       this.#wrap(node, replica);
+      interceptConfirmations(node, replica);
       return add(group, replica);
     };
   }
@@ -65,4 +66,29 @@ export class StepInterceptors {
       else write(pending);
     };
   }
+}
+
+/**
+ * Counts the empty reads with which a leader confirms its answers to read-like writes, and lets them
+ * through unchecked while the node's lease is broken. Other reads keep a sound lease, so that their
+ * checkers need no exceptions.
+ */
+function interceptConfirmations(node: SimNode, replica: Replica): void {
+  const { reads } = replica.requests;
+  const { coverage, timeline } = node.deps;
+  const add = reads.add.bind(reads);
+  reads.add = (read) => {
+    const { work, mode } = read;
+    if (work.kind !== 'read-keys' || work.items.length > 0) return add(read);
+    const usesBrokenLease = node.hasBrokenLease && mode.kind === 'lease';
+    const done: typeof read.done = (result) => {
+      const how = usesBrokenLease ? 'broken lease' : mode.kind;
+      coverage.hitKind('read-like write', result.kind === 'completed' ? how : 'not confirmed');
+      if (usesBrokenLease) node.brokenLeaseUsedAt = timeline.now;
+      read.done(result);
+    };
+    if (!usesBrokenLease) return add({ ...read, done });
+    reads.requeue({ ...read, done }, false);
+    return true;
+  };
 }

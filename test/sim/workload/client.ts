@@ -21,7 +21,7 @@ import type { Rng } from '../world/rng.js';
 import type { SimEvent, Timeline } from '../world/timeline.js';
 import { leadersForKey } from './leaders.js';
 import { finalOperations, mixForFocus, swarmMix } from './mixes.js';
-import type { Operation } from './operation.js';
+import { type Operation, replyValues } from './operation.js';
 import { type Mix, Workload } from './workload.js';
 
 export interface ClientDeps {
@@ -201,11 +201,13 @@ export class Client {
 
   #register(operation: Operation): Pending {
     const { now } = this.#deps.timeline;
+    // A script that only reads goes without an ID, which would make the leader log it.
+    const isSessionless = this.#sessionless || operation.readLike === 'always';
     const pending: Pending = {
       operation,
       // Final writes always get an ID, so that a late leader change cannot leave them unknown.
       requestId:
-        operation.write && (!this.#sessionless || this.#stopped)
+        operation.write && (!isSessionless || this.#stopped)
           ? this.#newRequestId(this.#sequences.nextSequence(), now)
           : null,
       call: now,
@@ -354,6 +356,14 @@ export class Client {
     this.#finish(pending, unknown ? 'unknown' : 'refused', undefined, code);
   }
 
+  /** A broken lease excuses a stale reply only if the write has turned out to be a read. */
+  #mayBeStale({ operation, requestId, call }: Pending, reply: Reply | undefined): boolean {
+    const { readLike } = operation;
+    if (readLike === 'never' || requestId !== null || reply === undefined) return false;
+    if (readLike === 'if-empty' && replyValues(reply)?.length) return false;
+    return this.#deps.nodes.some(({ brokenLeaseUsedAt }) => brokenLeaseUsedAt >= call);
+  }
+
   #finish(
     pending: Pending,
     result: Outcome['result'],
@@ -377,7 +387,7 @@ export class Client {
     }
     onDone({
       client: id,
-      operation,
+      operation: this.#mayBeStale(pending, reply) ? { ...operation, lines: [] } : operation,
       call,
       return: timeline.now,
       result: finalResult,

@@ -51,7 +51,7 @@ const pop =
         return popped === member ? { applied: true } : null;
       }),
     );
-    return write(name, buildCommand(name, [key, '1']), { lines });
+    return write(name, buildCommand(name, [key, '1']), { lines, readLike: 'if-empty' });
   };
 
 const remove =

@@ -29,6 +29,7 @@ import {
   cas,
   del,
   get,
+  getByScript,
   getStale,
   incr,
   mget,
@@ -45,6 +46,7 @@ import { readAllTrees, trees } from './trees.js';
 import type { Mix, Workload } from './workload.js';
 
 const READ_ONLY_MIX: Mix = [
+  [10, getByScript],
   [96, readRegister],
   [98, mget],
   [100, readList],
@@ -58,6 +60,7 @@ const HOT_KEY_MIX: Mix = [
   [84, del],
   [90, mset],
   [94, getStale],
+  [97, getByScript],
   [100, get],
 ];
 
@@ -102,6 +105,7 @@ const COMMIT_MIX: Mix = [
 ];
 
 const DEFAULT_MIX: Mix = [
+  [2, getByScript],
   [11, get],
   [13, getStale],
   [23, set],

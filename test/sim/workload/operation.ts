@@ -78,12 +78,21 @@ export interface Operation {
   readonly onReply: ((reply: Reply) => string | null) | null;
   /** Maximum staleness; 0 for a linearizable read. */
   readonly staleMs: number;
+  /** When the leader may answer this write like a read, if it has no request ID. */
+  readonly readLike: 'always' | 'if-empty' | 'never';
 }
 
 type OperationChecks = Partial<
   Pick<
     Operation,
-    'lines' | 'expiryEvents' | 'lists' | 'checkAtomic' | 'rewrite' | 'onReply' | 'staleMs'
+    | 'lines'
+    | 'expiryEvents'
+    | 'lists'
+    | 'checkAtomic'
+    | 'rewrite'
+    | 'onReply'
+    | 'staleMs'
+    | 'readLike'
   >
 >;
 
@@ -102,6 +111,7 @@ const operation = (
     rewrite = null,
     onReply = null,
     staleMs = 0,
+    readLike = 'never',
   } = checks;
   return {
     name,
@@ -114,6 +124,7 @@ const operation = (
     rewrite,
     onReply,
     staleMs,
+    readLike,
   };
 };
 

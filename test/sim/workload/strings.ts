@@ -26,6 +26,13 @@ import { KEYS } from './workload.js';
 export const get: OperationGenerator = (workload) =>
   singleKeyOp('get', workload.key(workload.below(5) === 0 ? 'n' : 'r'), [], itemOut);
 
+export const getByScript: OperationGenerator = (workload) => {
+  const key = workload.key('r');
+  const command = buildCommand('eval', ["return redis.call('get', KEYS[1])", '1', key]);
+  const lines = [{ op: 'get', key, args: [], out: itemOut }];
+  return write('get by script', command, { lines, readLike: 'always' });
+};
+
 export const set: OperationGenerator = (workload) => {
   const variant = workload.below(10);
   const options = variant === 0 ? ['NX'] : variant === 1 ? ['XX'] : variant === 2 ? ['GET'] : [];
