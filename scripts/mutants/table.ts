@@ -5,6 +5,7 @@ import { LANE_MUTANTS } from './lanes.js';
 import { LEASE_MUTANTS } from './leases.js';
 import { LONG_COMMAND_MUTANTS } from './long-commands.js';
 import { RAFT_MUTANTS } from './raft.js';
+import { READ_LIKE_MUTANTS } from './read-like-writes.js';
 import { REGRESSION_MUTANTS } from './regressions.js';
 import { SHARD_MUTANTS } from './shards.js';
 import { SHARED_LOCK_MUTANTS } from './shared-locks.js';
@@ -17,6 +18,7 @@ import { WATCH_MUTANTS } from './watch.js';
 export const MUTANTS = [
   ...RAFT_MUTANTS,
   ...LEASE_MUTANTS,
+  ...READ_LIKE_MUTANTS,
   ...WAL_MUTANTS,
   ...STORE_MUTANTS,
   ...KV_MUTANTS,
