@@ -29,6 +29,7 @@ import {
   commandRequest,
   groupRequest,
   onceRequest,
+  type Request,
   type SingleRequest,
 } from '../../kv/request.js';
 import type { CurrentRead, ForwardRequest, RouteResult } from '../../kv/routing.js';
@@ -91,10 +92,10 @@ function writeWork(out: ByteWriter, work: ShardWork, sources: OutgoingSources): 
 }
 
 /** Encodes a request for `readWork`. */
-export function* encodeRequestInSteps(request: SingleRequest): Steps<Buffer> {
+export function* encodeRequestInSteps(request: Request): Steps<Buffer> {
   const out = new ByteWriter();
   const sources = new OutgoingSources();
-  if (request.kind !== 'batch') writeRequest(out, request, [], sources);
+  if (request.kind !== 'batch') writeWork(out, request, sources);
   else {
     writeBatchHeader(out, request);
     yield* forEachInSteps(request.members, (member) => writeMember(out, member, sources));

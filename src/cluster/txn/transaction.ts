@@ -10,6 +10,7 @@ import type { RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import { companionsIn } from '../../kv/companions.js';
 import { hasWritingScript } from '../../kv/participant/declared-locks.js';
 import { deadlineAfter } from '../router/deadline.js';
 import type { Routing } from '../router/routing-table.js';
@@ -222,6 +223,9 @@ export class Transaction {
         const { reply } = outcome;
         const isGroup = this.request.work.kind === 'group';
         this.#startTimeout(this.#now, Math.max(this.#timeoutMs, LONG_OPERATION_TIMEOUT_MS));
+        // The companions may be the reason for exceeding a limit, so the command gets a try without them.
+        if (reply.code.endsWith('TOO_LARGE') && companionsIn(this.request.work).length > 0)
+          return this.#reject(DISSOLVED);
         return this.#reject(isGroup ? { memberResults: [reply] } : { reply });
       }
       default:

@@ -16,6 +16,11 @@ export interface Budget {
   readonly bytes: number;
   /** See `Txn.replyStream`. */
   readonly replyStream?: ReplyStream | undefined;
+  /**
+   * Set in a worker, where a group consists of a long command and its companions (kv/companions.ts).
+   * The companions share this many steps.
+   */
+  readonly companionSteps?: number;
   /** Called once the steps are used up. Returns the new limit on `usedSteps`, or throws. */
   extend(usedSteps: number): number;
   onTooManyBytes(): never;

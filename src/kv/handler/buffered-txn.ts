@@ -25,7 +25,7 @@ import { runImport } from '../commands/import.js';
 import { type Args, type CommandSpec, fitsArity, isWrite, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { ATOMIC, runAtomic, runOnce } from '../commands/transaction.js';
-import type { BatchMember, BatchRequest, SingleRequest } from '../request.js';
+import type { BatchMember, BatchRequest, CommandRequest, SingleRequest } from '../request.js';
 import {
   ARGUMENT_STEPS,
   type Budget,
@@ -83,6 +83,18 @@ class KeyReporter {
   }
 }
 
+/** Limits the replies and messages of a long command's companions, which are never streamed. */
+const MAX_COMPANION_REPLY_BYTES = 1024 * 1024;
+/** Unwinds a companion. It differs from `OVER_BUDGET`, with which a worker ends the whole run. */
+const COMPANION_TOO_LONG = new Error('the companions of a long command exceed their budget');
+
+/** The outcome of `BufferedTxn.runWithCompanions`. */
+export type CompanionRun =
+  /** A result for the long command, and one for each companion unless the long command has failed. */
+  | { readonly kind: 'ran'; readonly results: readonly SingleResult[] }
+  /** The transaction must be discarded. Only the first `fittingCount` companions fit in their budget. */
+  | { readonly kind: 'too-long'; readonly fittingCount: number };
+
 /** One attempt at a request. */
 export class BufferedTxn implements Txn, KeyOwner {
   readonly source: TxnSource;
@@ -101,6 +113,8 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly #seed: number;
   readonly #budget: Budget;
   #maxSteps: number;
+  /** The value of `steps` beyond which the running companion is too long. */
+  #companionStepLimit = Infinity;
   #random: Prng | null = null;
   #retainedBytes = 0;
   #messages: ChannelMessage[] | null = null;
@@ -154,12 +168,8 @@ export class BufferedTxn implements Txn, KeyOwner {
     this.scriptIdentity = request.scriptIdentity;
     if (request.reportsKeys) this.#reporter = new KeyReporter();
     try {
-      const reply = request.kind === 'batch' ? this.#runBatch(request) : this.#runMember(request);
-      const result = { reply, messages: this.#messages?.length ? this.#messages : undefined };
-      const bytes = replyBytes(toRecorded(result));
-      if (bytes === Infinity) throw REPLY_TOO_LARGE;
-      this.checkSize(bytes);
-      this.mutations = this.#keys.map((key) => key.mutation()).filter((each) => each !== null);
+      const result = this.#runRequest(request);
+      this.#collectMutations();
       const report = this.#reporter?.finish(request.isWrite ? this.mutations : [], this.source);
       return report ? { ...result, keyReport: report } : result;
     } catch (error) {
@@ -167,6 +177,62 @@ export class BufferedTxn implements Txn, KeyOwner {
         return { reply: error.reply };
       throw error;
     }
+  }
+
+  /**
+   * Like `run`, for a long command and its companions. Each has its own result, but they share one list
+   * of `mutations`, which has only the net change to each key.
+   *
+   * @param steps - The execution budget that the companions share.
+   */
+  runWithCompanions(
+    first: SingleRequest,
+    companions: readonly CommandRequest[],
+    steps: number,
+  ): CompanionRun {
+    const results: SingleResult[] = [];
+    try {
+      results.push(this.#runRequest(first));
+      this.#companionStepLimit = this.steps + steps;
+      this.#maxSteps = Math.min(this.#maxSteps, this.#companionStepLimit);
+      let bytes = 0;
+      for (const companion of companions) {
+        const result = this.#takeResult(this.#withSavepoint(() => this.#runMember(companion)));
+        bytes += replyBytes(toRecorded(result));
+        if (bytes > MAX_COMPANION_REPLY_BYTES) throw COMPANION_TOO_LONG;
+        results.push(result);
+      }
+      this.#companionStepLimit = Infinity;
+      this.#collectMutations();
+      return { kind: 'ran', results };
+    } catch (error) {
+      // The savepoint cannot undo such a companion, which may have stopped in the middle of a tree edit.
+      if (error === COMPANION_TOO_LONG)
+        return { kind: 'too-long', fittingCount: results.length - 1 };
+      // A companion's own error ends at its savepoint, so this is the long command's. Nothing is written.
+      if (error instanceof CommandError) return { kind: 'ran', results: [{ reply: error.reply }] };
+      throw error;
+    }
+  }
+
+  #runRequest(request: SingleRequest): SingleResult {
+    const reply = request.kind === 'batch' ? this.#runBatch(request) : this.#runMember(request);
+    const result = this.#takeResult(reply);
+    const bytes = replyBytes(toRecorded(result));
+    if (bytes === Infinity) throw REPLY_TOO_LARGE;
+    this.checkSize(bytes);
+    return result;
+  }
+
+  /** Combines a reply with the messages that were published since the last result. */
+  #takeResult(reply: Reply): SingleResult {
+    const messages = this.#messages?.length ? this.#messages : undefined;
+    this.#messages = null;
+    return { reply, messages };
+  }
+
+  #collectMutations(): void {
+    this.mutations = this.#keys.map((key) => key.mutation()).filter((each) => each !== null);
   }
 
   #runBatch({ watched, members, importHeader }: BatchRequest): Reply {
@@ -280,7 +346,12 @@ export class BufferedTxn implements Txn, KeyOwner {
 
   charge(steps: number): void {
     this.steps += Math.ceil(steps);
-    if (this.steps > this.#maxSteps) this.#maxSteps = this.#budget.extend(this.steps);
+    if (this.steps > this.#maxSteps) this.#extendBudget();
+  }
+
+  #extendBudget(): void {
+    if (this.steps > this.#companionStepLimit) throw COMPANION_TOO_LONG;
+    this.#maxSteps = Math.min(this.#budget.extend(this.steps), this.#companionStepLimit);
   }
 
   checkSize(bytes: number, newBytes?: number): void {

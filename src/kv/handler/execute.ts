@@ -14,7 +14,7 @@ import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Tree } from '../../storage/tree/tree.js';
-import type { GroupRequest, Request, SingleRequest } from '../request.js';
+import type { CommandRequest, GroupRequest, Request, SingleRequest } from '../request.js';
 import { leafBytesFor, PendingPages, toTreeResult } from '../tree-write.js';
 import { type Budget, OVER_BUDGET } from './budget.js';
 import { BufferedTxn } from './buffered-txn.js';
@@ -56,7 +56,11 @@ export function execute(
   budget: Budget,
   shouldEnd?: () => boolean,
 ): Execution {
-  if (request.kind === 'group') return executeGroup(source, request, seed, budget, shouldEnd);
+  if (request.kind === 'group') {
+    return budget.companionSteps === undefined
+      ? executeGroup(source, request, seed, budget, shouldEnd)
+      : executeWithCompanions(source, request, seed, budget, budget.companionSteps);
+  }
   const txn = new BufferedTxn(source, seed, budget);
   const result = txn.run(request);
   const writes = txn.mutations.length === 0 ? NO_WRITES : [txn.mutations];
@@ -130,6 +134,26 @@ function executeGroup(
     writes: overlay.writes,
     isReadLike: areReadLike,
   };
+}
+
+/** Runs a long command and as many of its companions as fit in `steps`, as one transaction. */
+function executeWithCompanions(
+  source: TxnSource,
+  { members }: GroupRequest,
+  seed: number,
+  budget: Budget,
+  steps: number,
+): Execution {
+  let [first, ...companions] = members as readonly [CommandRequest, ...CommandRequest[]];
+  for (;;) {
+    const txn = new BufferedTxn(source, seed, budget);
+    const run = txn.runWithCompanions(first, companions, steps);
+    if (run.kind === 'ran') {
+      const writes = txn.mutations.length === 0 ? NO_WRITES : [txn.mutations];
+      return { kind: 'ran', result: { memberResults: run.results.map(toRecorded) }, writes };
+    }
+    companions = companions.slice(0, run.fittingCount);
+  }
 }
 
 /** A key that an earlier member has written. */

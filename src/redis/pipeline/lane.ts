@@ -8,6 +8,7 @@
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Trace } from '../../common/trace.js';
 import type { Args } from '../../kv/commands/spec.js';
+import { companionsOf, MAX_COMPANIONS } from '../../kv/companions.js';
 import {
   isPublishRequest,
   MAX_GROUPED_BYTES,
@@ -115,6 +116,10 @@ export class PendingCommand {
   }
 }
 
+function* requestsAfter({ nextInLane }: PendingCommand): Generator<Request, void, undefined> {
+  for (let next = nextInLane; next !== null; next = next.nextInLane) yield next.request as Request;
+}
+
 export class Lane {
   /** Null for the sequential and the multi-slot lane. */
   readonly bucket: number | null;
@@ -158,17 +163,28 @@ export class Lane {
     const first = this.head as PendingCommand;
     if (first.nextInLane === null || !first.mayJoinGroup) return [first];
     const group: PendingCommand[] = [];
+    const maxMembers = this.#groupLimit(first);
     let bytes = 0;
     // A group publishes after it commits, so leading publishes go separately, ahead of later writes.
     const onlyPublishes = isPublishRequest(first.request as Request);
     for (let next = this.head; next !== null; next = next.nextInLane) {
       bytes += (next.request as Request).bytes;
-      const isFull = bytes > MAX_GROUPED_BYTES || group.length === this.#maxMembers;
+      const isFull = bytes > MAX_GROUPED_BYTES || group.length === maxMembers;
       if (next !== first && (isFull || !next.mayJoinGroup || isBlocked(next))) break;
       if (onlyPublishes && !isPublishRequest(next.request as Request)) break;
       group.push(next);
     }
     return group;
+  }
+
+  /**
+   * `#maxMembers`, unless that would separate the first command from its companions. A group that ends
+   * before a long command often leaves a limit of 1, just when that command is next.
+   */
+  #groupLimit(first: PendingCommand): number {
+    if (this.#maxMembers > MAX_COMPANIONS) return this.#maxMembers;
+    const companions = companionsOf(first.request as Request, requestsAfter(first));
+    return Math.max(this.#maxMembers, 1 + companions.length);
   }
 
   /** Records that the first `completed` of `sent` commands ran. */

@@ -1,8 +1,7 @@
 /** What a Redis pipeline costs in log bytes and round trips, and what it returns after a failover. */
 import { describe, expect, it } from 'vitest';
-import { encodeCommand } from '../../redis/support/encode-command.js';
-import { type Plain, plain } from '../../redis/support/resp-client.js';
-import { openRedisPort } from '../node/redis-port.js';
+import type { Plain } from '../../redis/support/resp-client.js';
+import { call, send } from './redis-client.js';
 import { Scenario, type ScenarioOptions } from './scenario.js';
 
 /** One key in each quarter of the slots. */
@@ -17,25 +16,6 @@ async function open(shards: number, config: ScenarioOptions = {}): Promise<Scena
   const scenario = await Scenario.open({ spreadLeaders: false, options, ...config });
   await scenario.makeLeader(1);
   return scenario;
-}
-
-/** Sends a pipeline over a new connection. The returned array fills as replies and messages arrive. */
-function send(scenario: Scenario, node: number, lines: readonly string[]): Plain[] {
-  const { process, resp } = scenario.node(node).running!;
-  const replies: Plain[] = [];
-  const connection = openRedisPort(resp!)(
-    (reply) => replies.push(plain(reply)),
-    (written) => process.defer(written),
-  );
-  const bytes = Buffer.concat(lines.map((line) => encodeCommand(line.split(' '))));
-  process.receive('request', () => connection.onData(bytes));
-  return replies;
-}
-
-async function call(scenario: Scenario, node: number, lines: readonly string[]): Promise<Plain[]> {
-  const replies = send(scenario, node, lines);
-  await scenario.until('every command has a reply', () => replies.length === lines.length);
-  return replies;
 }
 
 function slowNetwork({ cluster }: Scenario): void {

@@ -19,7 +19,10 @@ export const ITEM_HEAP_BYTES = 112;
 
 /** One attempt at a request. */
 export interface WorkerTask extends SourceSettings {
-  /** See `encodeRequestInSteps`. Null repeats the last request, starting with the keys that it opened. */
+  /**
+   * See `encodeRequestInSteps`. A group is a long command with its companions. Null repeats the last
+   * request, starting with the keys that it opened.
+   */
   readonly request: Uint8Array | null;
   /** True for a write, and for a group's first read if another try of the group may commit. */
   readonly logsIntent: boolean;
@@ -27,6 +30,8 @@ export interface WorkerTask extends SourceSettings {
   readonly streams: boolean;
   readonly seed: number;
   readonly chunkEdits: number;
+  /** See `Budget.companionSteps`. */
+  readonly companionSteps: number;
   /** The most memory that the task can reserve. */
   readonly memoryBytes: number;
 }
@@ -34,8 +39,10 @@ export interface WorkerTask extends SourceSettings {
 /** The result of a handler that has completed. */
 export interface Output {
   readonly kind: 'output';
-  /** Written by `writeResult`, to a buffer of its own. */
+  /** The results, each written by `writeResult`, in a buffer of their own. */
   readonly encoded: Uint8Array;
+  /** How many of them belong to companions. Null unless the result is that of a group. */
+  readonly companionCount: number | null;
   /** As measured by `replyBytes`. */
   readonly bytes: number;
   readonly itemCount: number;

@@ -25,13 +25,15 @@ import { LRUCache } from 'lru-cache';
 import { MAX_BATCH_BYTES } from '../../../api/limits.js';
 import {
   errorReply,
+  fromRecorded,
   ITEM_OVERHEAD_BYTES,
+  isGroupResult,
   type ReplyPart,
+  type Result,
   replyBytes,
-  type SingleResult,
   toRecorded,
 } from '../../../api/reply.js';
-import { must } from '../../../common/assert.js';
+import { assert, must } from '../../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../../common/byte-codec.js';
 import { runToEnd } from '../../../common/steps.js';
 import { encodeReply, writeResult } from '../../../kv/entry/reply.js';
@@ -43,7 +45,7 @@ import type { Mutation } from '../../../kv/handler/source.js';
 import type { NewChunk } from '../../../kv/operation.js';
 import { declaredLocks } from '../../../kv/participant/declared-locks.js';
 import { chunkBytes, FULL_CHUNK_WEIGHT } from '../../../kv/participant/intent.js';
-import type { SingleRequest } from '../../../kv/request.js';
+import type { Request } from '../../../kv/request.js';
 import { type Page, pageMemory } from '../../../storage/tree/page.js';
 import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';
@@ -107,11 +109,11 @@ const TOO_MANY_RENAMES = errorReply(
 /** Returns a function that runs a task until it has completed, or the main thread has ended it. */
 export function taskRunner(thread: Thread): (task: WorkerTask) => void {
   /** The last task's request, and the source that knows which keys it has opened. */
-  let last: { readonly request: SingleRequest; readonly source: RemoteSource } | null = null;
+  let last: { readonly request: Request; readonly source: RemoteSource } | null = null;
   return (task) => {
     // A task without a request retries the last one, and starts by locking what that one has opened.
     const request = task.request
-      ? (runToEnd(readWork(new ByteReader(task.request))) as SingleRequest)
+      ? (runToEnd(readWork(new ByteReader(task.request))) as Request)
       : must(last, 'the request to repeat').request;
     const { keys, queries } = task.request
       ? { keys: [...declaredLocks(request)], queries: [] }
@@ -134,6 +136,7 @@ export function taskRunner(thread: Thread): (task: WorkerTask) => void {
 class RunningTask implements Budget {
   readonly steps = STEPS_PER_MEMORY_CHECK;
   readonly bytes: number;
+  readonly companionSteps: number;
   readonly source: RemoteSource;
   readonly replyStream: ReplyStream | undefined;
   readonly #task: WorkerTask;
@@ -160,6 +163,7 @@ class RunningTask implements Budget {
     this.#task = task;
     this.#thread = thread;
     this.bytes = task.memoryBytes;
+    this.companionSteps = task.companionSteps;
     const send = (part: ReplyPart, isFirst: boolean): void => {
       this.#sendPart(part, isFirst);
       if (this.#hasEnded) throw OVER_BUDGET;
@@ -177,7 +181,7 @@ class RunningTask implements Budget {
   }
 
   /** Runs the handler until it has all its data. Returns null if the task has ended. */
-  execute(request: SingleRequest, firstFetches: Fetch[]): Execution | null {
+  execute(request: Request, firstFetches: Fetch[]): Execution | null {
     const { source } = this;
     for (let fetches = firstFetches; !this.#hasEnded; fetches = source.nextFetches()) {
       for (const fetch of fetches.flatMap(toBatches)) {
@@ -192,7 +196,7 @@ class RunningTask implements Budget {
   }
 
   /** Returns null if the run must be repeated. */
-  #runOnce(request: SingleRequest): Execution | null {
+  #runOnce(request: Request): Execution | null {
     const { source } = this;
     this.#stepsBeforeMiss = 0;
     this.#stepsAtLastLock = 0;
@@ -217,27 +221,32 @@ class RunningTask implements Budget {
   }
 
   sendOutput({ result, writes }: Execution): void {
-    // A task runs a single request, never a group, so it has one result and one list of mutations.
+    assert(writes.length <= 1, 'a long command and its companions must share one revision');
     const mutations = writes[0] ?? [];
-    this.#sendResult(result as SingleResult, measureGrowth(this.source, mutations));
+    this.#sendResult(result, measureGrowth(this.source, mutations));
     if (this.#task.logsIntent && !this.#hasEnded) this.#sendChunks(mutations);
   }
 
-  #sendResult(original: SingleResult, growth: Growth): void {
-    const result = { ...original };
+  #sendResult(original: Result, growth: Growth): void {
+    let result = original;
     // `divide` sends a large reply in parts, and returns `STREAMED` in its place.
-    if (this.#task.streams) result.reply = new ReplyStream(this.#sendPart).divide(result.reply);
-    const isStreamed = result.reply === STREAMED;
+    if (this.#task.streams && !isGroupResult(result))
+      result = { ...result, reply: new ReplyStream(this.#sendPart).divide(result.reply) };
+    const isStreamed = !isGroupResult(result) && result.reply === STREAMED;
     const bytes = replyBytes(toRecorded(result));
     // Measured with one more byte of overhead per item, the size grows by the number of items.
     const itemCount = replyBytes(toRecorded(result), ITEM_OVERHEAD_BYTES + 1) - bytes;
     this.#outputBytes = bytes + itemCount * ITEM_HEAP_BYTES;
     this.#reserveOrEnd(0);
     if (this.#hasEnded) return;
-    const out = new ByteWriter(Buffer.allocUnsafeSlow(bytes + RESULT_FRAMING_BYTES));
-    writeResult(out, result);
+    const results = isGroupResult(result) ? result.memberResults.map(fromRecorded) : [result];
+    const out = new ByteWriter(
+      Buffer.allocUnsafeSlow(bytes + results.length * RESULT_FRAMING_BYTES),
+    );
+    for (const own of results) writeResult(out, own);
     const encoded = out.finish();
-    this.#call({ kind: 'output', encoded, bytes, itemCount, isStreamed, growth });
+    const companionCount = isGroupResult(result) ? results.length - 1 : null;
+    this.#call({ kind: 'output', encoded, companionCount, bytes, itemCount, isStreamed, growth });
   }
 
   #sendChunks(mutations: readonly Mutation[]): void {

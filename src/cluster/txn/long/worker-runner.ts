@@ -12,6 +12,7 @@ import {
   isGroupResult,
   type ReplyPart,
   type Result,
+  type SingleResult,
   toRecorded,
 } from '../../../api/reply.js';
 import { must } from '../../../common/assert.js';
@@ -20,10 +21,11 @@ import { RkvError, toRkvError } from '../../../common/errors.js';
 import { createPrng, type Prng } from '../../../common/prng.js';
 import type { MonoMs } from '../../../common/time.js';
 import { Phase } from '../../../common/trace.js';
+import { companionsIn } from '../../../kv/companions.js';
 import { decodeReply, readResultInSteps } from '../../../kv/entry/reply.js';
 import type { KeyId } from '../../../kv/participant/intent.js';
 import { lockMemory } from '../../../kv/participant/lock-table.js';
-import type { SingleRequest } from '../../../kv/request.js';
+import { groupRequest, type Request, type SingleRequest } from '../../../kv/request.js';
 import { encodeRequestInSteps } from '../../peers/forward-codec.js';
 import type { ReplySink } from '../../router/types.js';
 import type { AttemptDeps } from '../attempt.js';
@@ -65,8 +67,10 @@ export class WorkerRunner {
   readonly #deps: AttemptDeps;
   readonly #txn: Transaction;
   readonly #hasClientId: boolean;
-  /** Of a group, only the first member runs. */
+  /** The long command. Of a group, that is the first member. */
   readonly #member: SingleRequest;
+  /** What the worker runs: `#member`, or a group of it and its companions. */
+  readonly #work: Request;
   readonly #command: LongCommand;
   readonly #random: Prng;
   /** The results for which only a placeholder was logged, by the placeholder's text. */
@@ -87,6 +91,8 @@ export class WorkerRunner {
     this.#txn = txn;
     this.#hasClientId = hasClientId;
     this.#member = work.kind === 'group' ? (work.members[0] as SingleRequest) : work;
+    const companions = companionsIn(work);
+    this.#work = companions.length > 0 ? groupRequest([this.#member, ...companions]) : this.#member;
     this.#command = deps.longCommands.create(this.#member, user, authority);
     this.#random = createPrng(txn.seed);
   }
@@ -106,7 +112,7 @@ export class WorkerRunner {
       this.#txn.request.trace?.enter(Phase.workerWait);
       const worker = await longCommands.acquire(command);
       this.#txn.waitingSince ??= routing.clusterNow();
-      if (worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#member));
+      if (worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#work));
     }
     if (command.stoppedBy !== null) return { kind: 'stopped', reply: command.stoppedBy };
     this.#txn.request.trace?.enter(Phase.execution);
@@ -162,7 +168,8 @@ export class WorkerRunner {
     const streams =
       !logsIntent && this.#member.kind === 'command' && this.#txn.request.openSink !== undefined;
     const { settings } = attempt;
-    const task = { ...settings, request, logsIntent, streams, seed, chunkEdits, memoryBytes };
+    const limits = { chunkEdits, memoryBytes, companionSteps: this.#deps.routing.budget.steps };
+    const task = { ...settings, ...limits, request, logsIntent, streams, seed };
     command.onStop = (reply) => {
       attempt.fail({ kind: 'stopped', reply });
       void worker.terminate();
@@ -277,17 +284,23 @@ export class WorkerRunner {
     return output;
   }
 
+  async #decodeResult({ encoded, companionCount, isStreamed }: Output): Promise<Result> {
+    const reader = new ByteReader(encoded);
+    const readNext = () => this.#deps.scheduler.runSteps(readResultInSteps(reader));
+    const decoded = await readNext();
+    const first = isStreamed ? { ...decoded, reply: must(this.#sink, 'a sink') } : decoded;
+    // A bug in a handler fails a command with companions as a whole, and they then run one by one.
+    const hasFailedAsWhole = this.#work.kind === 'group' && companionCount === null;
+    if (this.#txn.request.work.kind !== 'group' || hasFailedAsWhole) return first;
+    const results: SingleResult[] = [first];
+    while (results.length <= (companionCount ?? 0)) results.push(await readNext());
+    return { memberResults: results.map(toRecorded) };
+  }
+
   /** Only this node can need the reply to a request without a client's ID, so a large one stays here. */
-  async #resultToStore(
-    id: string,
-    { encoded, bytes, isStreamed }: Output,
-    { logsIntent }: WorkerTask,
-  ): Promise<Result> {
-    const decoded = await this.#deps.scheduler.runSteps(readResultInSteps(new ByteReader(encoded)));
-    const own = isStreamed ? { ...decoded, reply: must(this.#sink, 'a sink') } : decoded;
-    const isGroup = this.#txn.request.work.kind === 'group';
-    const result = isGroup ? { memberResults: [toRecorded(own)] } : own;
-    if (!logsIntent || this.#hasClientId || bytes <= MAX_STORED_REPLY_BYTES) return result;
+  async #resultToStore(id: string, output: Output, { logsIntent }: WorkerTask): Promise<Result> {
+    const result = await this.#decodeResult(output);
+    if (!logsIntent || this.#hasClientId || output.bytes <= MAX_STORED_REPLY_BYTES) return result;
     const reply = errorReply('REPLY_TOO_LARGE', `ERR the reply of attempt ${id} was not stored`);
     this.#unstored.set(reply.text, result);
     return { reply };

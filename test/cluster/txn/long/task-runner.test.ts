@@ -67,6 +67,7 @@ function run(script: string, { stored = '', batchLockTime = 1000 } = {}) {
     streams: false,
     seed: 1,
     chunkEdits: 1000,
+    companionSteps: 0,
     memoryBytes: 2 ** 30,
     wallOffsetMs: 0,
     keyspaceEvents: 0,
