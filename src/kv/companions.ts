@@ -48,6 +48,8 @@ export function companionsOf(first: Request, later: Iterable<Request>): CommandR
   const locked = new NameSet(keyIds(first));
   for (const request of later) {
     if (!mayShareTransaction(request) || request.spec.hasUndeclaredKeys) break;
+    // The same command is probably long too, as in a bulk load. Finding that out would waste a run.
+    if (request.name === first.name) break;
     const keys = keyIds(request);
     if (keys.length === 0 || !keys.every((key) => locked.has(key))) break;
     if (companions.push(request) === MAX_COMPANIONS) break;

@@ -149,6 +149,14 @@ it("gives a stopped pipeline's error to its first member, and time to commit it"
   expect(txn.prepareBy).toBeGreaterThan(clock.monotonic());
 });
 
+it('dissolves a pipeline in doubt only by a commit, if companions may have exceeded a limit', () => {
+  const txn = newTransaction({ work: groupRequest([MSET, MGET]), identity: inDoubt() });
+  txn.next(OUTCOMES['over-budget']);
+  const reply = { ...CANCELED, code: 'TOO_LARGE' } as const;
+  expect(txn.next({ kind: 'stopped', reply }).kind).toBe('retry');
+  expect(txn.mode).toMatchObject({ kind: 'rejecting', result: { reply: { code: 'CANCELLED' } } });
+});
+
 it.each([
   [MGET, 'TIMEOUT'],
   [MSET, 'OUTCOME_UNKNOWN'],

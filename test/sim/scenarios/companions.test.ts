@@ -1,16 +1,25 @@
 /** The commands of a pipeline that run together with a long command, because they use only its keys. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { call, send } from './redis-client.js';
+import { type ErrorReply, errorReply } from '../../../src/api/reply.js';
+import { CANCELED } from '../../../src/cluster/txn/long/long-commands.js';
+import { isRequest } from '../../../src/kv/operation.js';
+import type { PendingWrite } from '../../../src/raftstore/replica/types.js';
+import { command } from './client.js';
+import { call, connect, send } from './redis-client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 /** Node 1 leads every shard. */
-async function open(options: ScenarioOptions['options']): Promise<Scenario> {
+async function open(
+  options: ScenarioOptions['options'],
+  config: ScenarioOptions = {},
+): Promise<Scenario> {
   const scenario = await Scenario.open({
     spreadLeaders: false,
     options: { balanceMs: 0, ...options },
+    ...config,
   });
   await scenario.makeLeader(1);
   return scenario;
@@ -29,9 +38,7 @@ describe.each([1, 4])('with %i shards', (shards) => {
       await call(scenario, 1, [zadd(`{a}${id}`, members(id, 5000)), `COPY {a}${id} {b}${id}`]);
     for (const [node, before] of [
       [1, []],
-      [3, []],
-      [1, ['SET other 1', 'GET other']],
-      [3, ['DEL {c}tmp']],
+      [3, ['SET other 1', 'GET other']],
     ] as const) {
       const replies = clients.map((id) =>
         send(scenario, node, [
@@ -47,5 +54,141 @@ describe.each([1, 4])('with %i shards', (shards) => {
         clients.map((id) => [5000, members(id, 20), 1]),
       );
     }
+  });
+});
+
+/** Long enough that 300 of them make a reply that is too large to be stored. */
+const NAMES = members('m'.repeat(250), 300);
+const STORE = 'ZINTERSTORE tmp 2 a b';
+const FIRST = NAMES[0] as string;
+
+/** `a` and `b` have `NAMES`. `STORE` is long, but reading its whole result is not. */
+async function openWithSets(config: ScenarioOptions = {}): Promise<Scenario> {
+  const scenario = await open({ shards: 2, shortCommandSteps: 50_000 }, config);
+  for (const key of ['a', 'b']) await call(scenario, 1, [zadd(key, NAMES)]);
+  return scenario;
+}
+
+const longCommandsOf = (scenario: Scenario, node: number) =>
+  scenario.node(node).running!.longCommands!;
+
+/** Lets the first matching write commit, but tells its sender that the outcome is unknown. */
+function loseFirstAnswer(
+  { cluster }: Scenario,
+  matches: (pending: PendingWrite) => boolean,
+  onRetry?: (pending: PendingWrite) => void,
+): void {
+  let isLost = false;
+  cluster.steps.tamper = (_node, pending, write) => {
+    if (!matches(pending)) write(pending);
+    else if (isLost) (onRetry ?? write)(pending);
+    else write({ ...pending, done: () => pending.done({ kind: 'outcome-unknown' }) });
+    isLost ||= matches(pending);
+  };
+}
+
+it('does not replicate a temporary key, but deletes an earlier one', async () => {
+  let loggedBytes = 0;
+  const scenario = await openWithSets({
+    watcher: {
+      onApplied(node, _group, { entry }) {
+        if (node === 2) loggedBytes += entry.bytes.length;
+      },
+    },
+  });
+  await scenario.set('tmp', 'earlier');
+  await scenario.converge();
+  loggedBytes = 0;
+  expect(await call(scenario, 3, [STORE, 'ZCARD tmp', 'DEL tmp'])).toEqual([300, 300, 1]);
+  await scenario.converge();
+  expect(loggedBytes).toBeLessThan(5000);
+  expect(await scenario.execute(command('exists', 'tmp'))).toBe('0');
+});
+
+it.for(['SET other 1', 'DEL tmp', 'ZINTERCARD 2 a b', 'ZUNIONSTORE other 2 a b'])(
+  'keeps the commands together behind %s',
+  async (before) => {
+    const scenario = await openWithSets();
+    const lines = [before, STORE, 'ZCARD tmp', 'DEL tmp', STORE, 'ZCARD tmp', 'DEL tmp'];
+    const replies = send(scenario, 3, lines);
+    const seen = new Set<string | null>();
+    while (replies.length < lines.length)
+      seen.add(await scenario.execute(command('exists', 'tmp')));
+    expect(replies.slice(1)).toEqual([300, 300, 1, 300, 300, 1]);
+    expect([...seen]).toEqual(['0']);
+  },
+);
+
+it('fails a WATCH of a temporary key that is missing before and after', async () => {
+  const scenario = await openWithSets();
+  const watcher = connect(scenario, 1);
+  watcher.send(['WATCH tmp']);
+  await scenario.until('the key is watched', () => watcher.replies.length === 1);
+  await call(scenario, 1, [STORE, 'DEL tmp']);
+  watcher.send(['MULTI', 'SET x 1', 'EXEC']);
+  await scenario.until('EXEC has a reply', () => watcher.replies.length === 4);
+  expect(watcher.replies.at(-1)).toBeNull();
+});
+
+it('applies the write behind a long read', async () => {
+  const scenario = await openWithSets();
+  expect(await call(scenario, 3, ['ZINTERCARD 2 a b', 'DEL a'])).toEqual([300, 1]);
+  expect(longCommandsOf(scenario, 3).ended.completed).toBe(1);
+  expect(await scenario.execute(command('exists', 'a'))).toBe('0');
+});
+
+it('runs a long companion afterward, in order', async () => {
+  const scenario = await openWithSets();
+  const lines = [
+    STORE,
+    `ZREM a ${FIRST}`,
+    'ZUNIONSTORE tmp 2 a a',
+    'ZCARD tmp',
+    'GET x',
+    'DEL tmp',
+  ];
+  expect(await call(scenario, 3, lines)).toEqual([300, 1, 299, 299, null, 1]);
+});
+
+it('returns a reply that is too large to store, and writes once, after a lost prepare', async () => {
+  const scenario = await openWithSets();
+  loseFirstAnswer(scenario, ({ work }) => work.kind === 'prepare');
+  const lines = [STORE, 'ZRANGE tmp 0 -1', `ZINCRBY a 1 ${FIRST}`, 'DEL tmp'];
+  expect(await call(scenario, 3, lines)).toEqual([300, NAMES, '1', 1]);
+  expect(longCommandsOf(scenario, 3).ended.completed).toBe(1);
+});
+
+it('returns the result of an earlier try that ran more commands', async () => {
+  const scenario = await open({ shards: 1 });
+  // The leader commits all three. The retry becomes long, and runs only the first two.
+  loseFirstAnswer(
+    scenario,
+    ({ work }) => isRequest(work),
+    ({ done }) => scenario.node(1).running?.process.defer(() => done({ kind: 'over-budget' })),
+  );
+  expect(await call(scenario, 3, ['INCR n', 'INCRBY n 1', 'INCR other'])).toEqual([1, 2, 1]);
+  expect(longCommandsOf(scenario, 3).ended.completed).toBe(1);
+  expect(await scenario.get('other')).toBe('1');
+});
+
+describe('a long command that is stopped', () => {
+  async function callAndStop(reply: ErrorReply) {
+    const scenario = await openWithSets();
+    const replies = send(scenario, 3, [STORE, 'ZCARD tmp', 'DEL tmp']);
+    const active = () => [...longCommandsOf(scenario, 3).active.values()];
+    await scenario.until('it has its locks', () => active().some(({ lockedKeys }) => lockedKeys));
+    scenario.node(3).running?.process.schedule(0, 'stop', () => active()[0]?.stop(reply));
+    await scenario.until('all replies', () => replies.length === 3);
+    const { limit, canceled } = longCommandsOf(scenario, 3).ended;
+    expect(limit + canceled).toBe(1);
+    return replies;
+  }
+
+  it('by a limit runs again without its companions', async () => {
+    expect(await callAndStop(errorReply('TOO_LARGE', 'ERR limit'))).toEqual([300, 300, 1]);
+  });
+
+  it('by an operator does not run again', async () => {
+    expect(await callAndStop(CANCELED)).toEqual([`-${CANCELED.text}`, 0, 0]);
   });
 });
