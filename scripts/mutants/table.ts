@@ -1,4 +1,5 @@
 import { BACKUP_MUTANTS } from './backup.js';
+import { COMPANION_MUTANTS } from './companions.js';
 import { EVALUATION_MUTANTS } from './evaluation.js';
 import { KV_MUTANTS } from './kv.js';
 import { LANE_MUTANTS } from './lanes.js';
@@ -27,6 +28,7 @@ export const MUTANTS = [
   ...TRANSACTION_MUTANTS,
   ...SHARED_LOCK_MUTANTS,
   ...LONG_COMMAND_MUTANTS,
+  ...COMPANION_MUTANTS,
   ...LANE_MUTANTS,
   ...WATCH_MUTANTS,
   ...SHARD_MUTANTS,

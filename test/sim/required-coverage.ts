@@ -11,6 +11,7 @@ import { TRIGGERS } from './faults/trigger-watcher.js';
 import { CHUNK_EVENTS, CHUNK_PHASES } from './invariants/long-commands.js';
 import { FEATURES, LASTING_FAULTS, type SeedKind } from './plan.js';
 import { DEPARTURES } from './workload/departures.js';
+import { COMPANION_DISTURBANCES } from './workload/temporary-keys.js';
 
 const MESSAGES = [
   'pre-vote',
@@ -158,7 +159,13 @@ const TRANSACTION_OPERATIONS = [
   'read of several rewrites',
 ];
 
+const companionCoverage = (disturbances: readonly string[]): string[] => [
+  'checked: pipelines on temporary keys',
+  ...disturbances.map((name) => `companions during ${name}`),
+];
+
 const TRANSACTION_COVERAGE: readonly string[] = [
+  ...companionCoverage(COMPANION_DISTURBANCES.transactions),
   ...COMMIT_FAULTS.map(({ kind }) => `fault: ${kind}`),
   ...INVARIANTS.filter((name) => name !== 'expiry').map((name) => `checked: ${name}`),
   ...RECOVERY_STEPS.map((step) => `at ${step}`),
@@ -187,6 +194,7 @@ const TRANSACTION_COVERAGE: readonly string[] = [
 ];
 
 const SWARM_COVERAGE: readonly string[] = [
+  ...companionCoverage(COMPANION_DISTURBANCES.swarm),
   ...FEATURES.map((feature) => `feature: ${feature}`),
   ...BUGGIFY_COVERAGE,
   ...GUARDED_READ_COVERAGE,

@@ -45,6 +45,7 @@ import { Repair } from './invariants/repair.js';
 import { Rewrites } from './invariants/rewrites.js';
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
+import { TemporaryKeys } from './invariants/temporary-keys.js';
 import { Transactions } from './invariants/transactions.js';
 import { Watches } from './invariants/watches.js';
 import { LogMirror } from './node/log-mirror.js';
@@ -55,6 +56,7 @@ import { GuardedReadWorkload, hasGuardedReads } from './workload/guarded-reads.j
 import { latin1 } from './workload/operation.js';
 import { ORDERED_KEYS, PipelineWorkload } from './workload/pipelines.js';
 import { QueueWorkload } from './workload/queues.js';
+import { TemporaryKeyWorkload } from './workload/temporary-keys.js';
 import { WatchWorkload } from './workload/watchers.js';
 import { Rng } from './world/rng.js';
 
@@ -98,6 +100,7 @@ export class Run {
   readonly longCommands = new LongCommands();
   readonly rewrites = new Rewrites();
   readonly connectionOrder = new ConnectionOrder();
+  readonly temporaryKeys = new TemporaryKeys();
   readonly deliveries = new Deliveries();
   readonly watches = new Watches();
   readonly readsAfterWatch = new ReadsAfterWatch();
@@ -122,6 +125,7 @@ export class Run {
   readonly pipelines: PipelineWorkload;
   readonly queues: QueueWorkload;
   readonly guardedReads: GuardedReadWorkload;
+  readonly temporaryKeyClients: TemporaryKeyWorkload;
   readonly seed: number;
   readonly feed: FeedFollower;
   operations = 0;
@@ -151,6 +155,7 @@ export class Run {
       this.rewrites,
       this.longCommands,
       this.connectionOrder,
+      this.temporaryKeys,
       this.deliveries,
       this.watches,
       this.readsAfterWatch,
@@ -196,6 +201,12 @@ export class Run {
       this.deliveries,
       new Rng(seed + 4).fork(),
     );
+    this.temporaryKeyClients = new TemporaryKeyWorkload(
+      this.cluster,
+      this.pipelines,
+      this.temporaryKeys,
+      new Rng(seed + 7).fork(),
+    );
   }
 
   #onDisk(node: number, bytes: Uint8Array): boolean {
@@ -228,6 +239,7 @@ export class Run {
     if (swarm?.has('watcher') ?? true) this.watchers.start();
     if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
     if (swarm?.has('queues')) this.queues.start();
+    if (cluster.plan.limits.length > 0) this.temporaryKeyClients.start();
     if (followsFeed(this.seed)) this.feed.start();
     if (hasGuardedReads(this.seed)) this.guardedReads.start();
     trackClockLag(cluster);
@@ -275,6 +287,7 @@ export class Run {
     this.pipelines.stop();
     this.queues.stop();
     this.guardedReads.stop();
+    this.temporaryKeyClients.stop();
     this.feed.finish();
     for (const client of cluster.clients) client.stop();
     if (cluster.plan.damage) this.isBeyondRepair = !(await this.repair.wait(cluster));

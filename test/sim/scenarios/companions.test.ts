@@ -1,10 +1,11 @@
 /** The commands of a pipeline that run together with a long command, because they use only its keys. */
 
 import { describe, expect, it, vi } from 'vitest';
-import { type ErrorReply, errorReply } from '../../../src/api/reply.js';
+import { type ErrorReply, errorReply, isGroupResult } from '../../../src/api/reply.js';
 import { CANCELED } from '../../../src/cluster/txn/long/long-commands.js';
 import { isRequest } from '../../../src/kv/operation.js';
 import type { PendingWrite } from '../../../src/raftstore/replica/types.js';
+import type { Plain } from '../../redis/support/resp-client.js';
 import { command } from './client.js';
 import { call, connect, send } from './redis-client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
@@ -60,17 +61,30 @@ describe.each([1, 4])('with %i shards', (shards) => {
 /** Long enough that 300 of them make a reply that is too large to be stored. */
 const NAMES = members('m'.repeat(250), 300);
 const STORE = 'ZINTERSTORE tmp 2 a b';
+const OVER_LIMIT = errorReply('TOO_LARGE', 'ERR limit');
 const FIRST = NAMES[0] as string;
 
 /** `a` and `b` have `NAMES`. `STORE` is long, but reading its whole result is not. */
-async function openWithSets(config: ScenarioOptions = {}): Promise<Scenario> {
-  const scenario = await open({ shards: 2, shortCommandSteps: 50_000 }, config);
+async function openWithSets(
+  config: ScenarioOptions = {},
+  options: ScenarioOptions['options'] = {},
+): Promise<Scenario> {
+  const scenario = await open({ shards: 2, shortCommandSteps: 50_000, ...options }, config);
   for (const key of ['a', 'b']) await call(scenario, 1, [zadd(key, NAMES)]);
   return scenario;
 }
 
 const longCommandsOf = (scenario: Scenario, node: number) =>
   scenario.node(node).running!.longCommands!;
+
+/** Stops node 3's next long command once it has locked a key. */
+async function stopLongCommand(scenario: Scenario, reply: ErrorReply): Promise<void> {
+  const first = () => longCommandsOf(scenario, 3).active.values().next().value;
+  await scenario.until('it has its locks', () => Boolean(first()?.lockedKeys));
+  const running = first();
+  scenario.node(3).running?.process.schedule(0, 'stop', () => running?.stop(reply));
+  await scenario.until('it has stopped', () => running?.stoppedBy === reply);
+}
 
 /** Lets the first matching write commit, but tells its sender that the outcome is unknown. */
 function loseFirstAnswer(
@@ -158,34 +172,92 @@ it('returns a reply that is too large to store, and writes once, after a lost pr
   expect(longCommandsOf(scenario, 3).ended.completed).toBe(1);
 });
 
-it('returns the result of an earlier try that ran more commands', async () => {
-  const scenario = await open({ shards: 1 });
-  // The leader commits all three. The retry becomes long, and runs only the first two.
-  loseFirstAnswer(
-    scenario,
-    ({ work }) => isRequest(work),
-    ({ done }) => scenario.node(1).running?.process.defer(() => done({ kind: 'over-budget' })),
-  );
-  expect(await call(scenario, 3, ['INCR n', 'INCRBY n 1', 'INCR other'])).toEqual([1, 2, 1]);
-  expect(longCommandsOf(scenario, 3).ended.completed).toBe(1);
-  expect(await scenario.get('other')).toBe('1');
+it('takes no command that breaks a rule, and none behind it', async () => {
+  const scenario = await openWithSets();
+  const counts: number[] = [];
+  scenario.cluster.steps.active.add(({ replica, pending: { work } }) => {
+    if (work.kind !== 'prepare' || !replica.stateMachine?.locks.chunks.has(work.id)) return false;
+    for (const { result } of work.items.flatMap(({ replies }) => replies))
+      counts.push(isGroupResult(result) ? result.memberResults.length - 1 : 0);
+    return false;
+  });
+  const cases: [companions: number, ...lines: string[]][] = [
+    [2, STORE, 'ZCARD tmp'],
+    [1, STORE, 'ZCARD tmp', 'GET other'],
+    [0, STORE, 'SELECT 1'],
+    [0, STORE, 'SORT tmp BY nosort LIMIT 0 1'],
+    [0, STORE, 'RKV.DEL tmp'],
+    [0, STORE, 'ZUNIONSTORE tmp 2 a b'],
+    [0, "EVAL return(redis.call('zinterstore','tmp',2,'a','b')) 3 tmp a b"],
+    [0, 'HELLO 3', 'CLIENT TRACKING ON NOLOOP', STORE],
+  ];
+  for (const [companions, ...lines] of cases) {
+    counts.length = 0;
+    await call(scenario, 3, [...lines, 'DEL tmp']);
+    expect(counts[0], lines.join(', ')).toBe(companions);
+  }
+});
+
+it('gives each command its own error and keyspace notifications', async () => {
+  const scenario = await openWithSets({}, { notifyKeyspaceEvents: 'KA' });
+  const heard = await call(scenario, 2, ['SUBSCRIBE __keyspace@0__:tmp']);
+  // JSON.MSET sets `tmp` before it finds that `a` is not a document.
+  const lines = [STORE, 'DEL tmp', 'JSON.MSET tmp $ 1 a $ 1', 'EXISTS tmp'];
+  expect(await call(scenario, 3, lines)).toEqual([300, 1, expect.stringMatching(/^-/), 0]);
+  await scenario.advance(300);
+  expect(heard.slice(1).map((message) => (message as Plain[])[2])).toEqual(['zinterstore', 'del']);
+});
+
+it('writes once if a companion is left out for the size of its reply', async () => {
+  const scenario = await open({ shards: 1, shortCommandSteps: 400_000 });
+  const value = 'x'.repeat(600_000);
+  await call(scenario, 1, [`SET s ${value}`]);
+  // Naming many keys makes the MSETNX long. It writes nothing, since `s` exists.
+  const long = `MSETNX ${members('k', 4000).join(' v ')} v s v`;
+  const replies = await call(scenario, 1, [long, 'GET s', 'GETDEL s']);
+  expect(replies.map((reply) => reply === value || reply)).toEqual([0, true, true]);
+  expect(longCommandsOf(scenario, 1).ended.completed).toBe(1);
+});
+
+describe('after a try that has committed without an answer', () => {
+  /** The leader commits all three commands. The retry becomes long, and runs only the first two. */
+  async function sendAndRetry() {
+    const scenario = await open({ shards: 1 });
+    loseFirstAnswer(
+      scenario,
+      ({ work }) => isRequest(work),
+      ({ done }) => scenario.node(1).running?.process.defer(() => done({ kind: 'over-budget' })),
+    );
+    return { scenario, replies: send(scenario, 3, ['INCR n', 'INCRBY n 1', 'INCR other']) };
+  }
+
+  it('returns the result of that try, which ran more commands', async () => {
+    const { scenario, replies } = await sendAndRetry();
+    await scenario.until('all replies', () => replies.length === 3);
+    expect(replies).toEqual([1, 2, 1]);
+    expect(longCommandsOf(scenario, 3).ended.completed).toBe(1);
+  });
+
+  it('repeats no write if the retry exceeds a limit', async () => {
+    const { scenario, replies } = await sendAndRetry();
+    await stopLongCommand(scenario, OVER_LIMIT);
+    scenario.cluster.steps.tamper = null;
+    await scenario.until('all replies', () => replies.length === 3);
+    expect(replies).toEqual([1, 2, 1]);
+  });
 });
 
 describe('a long command that is stopped', () => {
   async function callAndStop(reply: ErrorReply) {
     const scenario = await openWithSets();
     const replies = send(scenario, 3, [STORE, 'ZCARD tmp', 'DEL tmp']);
-    const active = () => [...longCommandsOf(scenario, 3).active.values()];
-    await scenario.until('it has its locks', () => active().some(({ lockedKeys }) => lockedKeys));
-    scenario.node(3).running?.process.schedule(0, 'stop', () => active()[0]?.stop(reply));
+    await stopLongCommand(scenario, reply);
     await scenario.until('all replies', () => replies.length === 3);
-    const { limit, canceled } = longCommandsOf(scenario, 3).ended;
-    expect(limit + canceled).toBe(1);
     return replies;
   }
 
   it('by a limit runs again without its companions', async () => {
-    expect(await callAndStop(errorReply('TOO_LARGE', 'ERR limit'))).toEqual([300, 300, 1]);
+    expect(await callAndStop(OVER_LIMIT)).toEqual([300, 300, 1]);
   });
 
   it('by an operator does not run again', async () => {
