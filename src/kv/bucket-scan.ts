@@ -1,14 +1,16 @@
 /**
- * SCAN and RANDOMKEY, which read a shard's keys bucket by bucket, in byte order within each bucket.
+ * SCAN, KEYS and RANDOMKEY, which read a shard's keys in bucket order, and in byte order within a bucket.
  * A position consists only of a bucket and a key, so cursors stay valid on any node and across
  * splits and merges.
  */
 
 import { LRUCache } from 'lru-cache';
 import { replyOf, type WalkReply } from '../api/reply.js';
+import { must } from '../common/assert.js';
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
 import type { Prng } from '../common/prng.js';
 import { TimeSlice } from '../common/steps.js';
+import type { EpochMs } from '../common/time.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import { BUCKETS, keyBucket, keySlot } from '../shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
@@ -33,8 +35,8 @@ const FIRST_PAGE_KEYS = 4;
 const EXPIRED_KEY_WEIGHT = 1 / 16;
 /** A page ends after this long. On cold data, looking for a rare prefix in every bucket could time out. */
 const MAX_PAGE_MS = 1000;
-/** After a bucket without the prefix, this many are searched at once, for at most as many keys. */
-const SPARSE_BUCKETS = 64;
+/** One read covers at most this many buckets, so that a page can end on time on cold data. */
+const MAX_READ_BUCKETS = 64;
 /** RANDOMKEY skips fewer keys than this. */
 const MAX_RANDOM_SKIP = 4096;
 
@@ -52,7 +54,7 @@ const ALL_KEYS = {
   output: 'KEYSONLY',
 } as const;
 
-/** Reads the keys that follow `after` in one bucket, without values. */
+/** Reads keys without values, from a position to the end of bucket `last`. */
 async function readPage(
   state: ShardState,
   database: number,
@@ -60,39 +62,50 @@ async function readPage(
   limit: number,
   { deadline }: ReadTime,
   prefix: Uint8Array = EMPTY_BYTES,
+  { last, selectivity } = { last: bucket, selectivity: 1 },
 ): Promise<ScanPage> {
   const options = { ...ALL_KEYS, prefix, cursor: after, limit };
-  const range = toScanRange(database, options, { first: bucket, last: bucket }, deadline);
-  return range === null ? { items: [], done: true } : state.scan(range);
+  const range = toScanRange(database, options, { first: bucket, last }, deadline);
+  if (range === null) return { items: [], done: true };
+  return state.scan({ ...range, byBucket: true, selectivity });
 }
 
+/** Where a truncated page continues. Prefers the start of a bucket, whose cursor needs no search by hash. */
+function positionAfter(page: ScanPage): ScanPosition {
+  const after = must(nextCursor(page), 'the last key of a truncated page');
+  const bucket = keyBucket(after);
+  const { nextBucket = bucket } = page;
+  return nextBucket === bucket ? { bucket, after } : { bucket: nextBucket, after: null };
+}
+
+/** Estimates the fraction of keys that have a prefix. A search that found none counts as half a key. */
+const estimateSelectivity = (foundKeys: number, searchedKeys: number): number =>
+  searchedKeys === 0 ? 1 : Math.min(1, Math.max(foundKeys, 0.5) / searchedKeys);
+
 /**
- * Returns a function that reads the pages of one walk. If the prefix is rare, it reads many buckets
- * with one ordered scan, whose seeks run in parallel.
+ * Chooses the buckets for one read, starting at `first`. The store seeks in all of them before it
+ * returns a key, so they should hold no more keys than the page needs.
+ *
+ * @param wantedKeys - How many keys the buckets should hold, whether or not they have the prefix.
+ * @returns The last of the buckets, and the number of keys in all of them.
  */
-function createPageReader(state: ShardState, { database, prefix }: BucketScan, time: ReadTime) {
-  let density: 'unknown' | 'sparse' | 'dense' = prefix.length > 0 ? 'unknown' : 'dense';
-  /** All keys with the prefix, from the current bucket up to bucket `last`. */
-  let ahead: { items: ScanPage['items']; last: number } = { items: [], last: -1 };
-  return async (cursor: ScanPosition, limit: number): Promise<ScanPage> => {
-    const first = cursor.bucket;
-    if (density === 'sparse' && first > ahead.last) {
-      const last = Math.min(first + SPARSE_BUCKETS - 1, state.descriptor.range.last);
-      const options = { ...ALL_KEYS, prefix, cursor: null, limit: SPARSE_BUCKETS };
-      const range = toScanRange(database, options, { first, last }, time.deadline);
-      const page = range && (await state.scan(range));
-      if (page?.done) ahead = { items: page.items, last };
-      else density = 'dense';
-    }
-    if (first <= ahead.last) {
-      const items = ahead.items.filter(({ key }) => keyBucket(key) === first);
-      return { items: items.slice(0, limit), done: items.length <= limit };
-    }
-    const page = await readPage(state, database, cursor, limit, time, prefix);
-    if (density === 'unknown' && cursor.after === null && page.items.length === 0)
-      density = 'sparse';
-    return page;
-  };
+function chooseBuckets(
+  state: ShardState,
+  database: number,
+  first: number,
+  wantedKeys: number,
+  asOf: EpochMs,
+): { last: number; keyCount: number } {
+  let last = first;
+  let keyCount = state.keyCount(first, database);
+  while (keyCount < wantedKeys && last - first + 1 < MAX_READ_BUCKETS && owns(state, last + 1)) {
+    const nextKeys = state.keyCount(last + 1, database);
+    const hasOnlyExpiredKeys = nextKeys > 0 && !state.mayHaveLiveKeys(last + 1, database, asOf);
+    if (hasOnlyExpiredKeys) break;
+    keyCount += nextKeys;
+    last++;
+  }
+  return { last, keyCount };
 }
 
 /**
@@ -120,22 +133,31 @@ async function seekToHash(
   return request.position;
 }
 
-/** Reads one page. Its `next` is an encoded position, or null at the end of the keyspace. */
+/**
+ * Reads one page. Its `next` is an encoded position, or null at the end of the keyspace.
+ *
+ * Each read covers as many buckets as are likely to fill the page. With a prefix, the first bucket is
+ * a sample that shows how common it is. For example, a page wants 100 keys, and each bucket has 80.
+ * If 10 keys of the first bucket have the prefix, the second read covers about 9 buckets.
+ */
 export async function scanBuckets(
   state: ShardState,
   request: BucketScan,
   time: ScanTime,
 ): Promise<ReadResult> {
-  const { database, hash, position, type, slot } = request;
+  const { database, hash, position, prefix, type, slot } = request;
+  const { asOf } = time.filter;
   const count = Math.min(request.count, SCAN_LIMITS.maxKeys);
   if (!owns(state, position.bucket)) return MOVED;
   let cursor: ScanPosition =
     hash !== 0 && position.after === null ? await seekToHash(state, request, time) : position;
   const items: Uint8Array[] = [];
   let remaining = count;
-  // Each bucket's read has the same limit, so a page stays below twice that.
+  // Each read has the same limit, so a page stays below twice that.
   let remainingBytes = SCAN_LIMITS.maxBytes;
-  const readNext = createPageReader(state, request, time);
+  // The keys in the buckets that were read from their start, and those of them that had the prefix.
+  let searchedKeys = 0;
+  let foundKeys = 0;
   const slice = new TimeSlice(state.clock, MAX_PAGE_MS);
   while (remaining > 0 && remainingBytes > 0 && cursor.bucket < BUCKETS && !slice.isSpent) {
     const { bucket } = cursor;
@@ -144,8 +166,23 @@ export async function scanBuckets(
       if (bucket === position.bucket) return MOVED;
       break;
     }
-    if (state.mayHaveLiveKeys(bucket, database, time.filter.asOf)) {
-      const page = await readNext(cursor, remaining);
+    let last = bucket;
+    if (state.mayHaveLiveKeys(bucket, database, asOf)) {
+      // The rest of a bucket is read alone, because `after` does not apply to the next ones.
+      const canReadOn = cursor.after === null && slot === null;
+      const selectivity = estimateSelectivity(foundKeys, searchedKeys);
+      if (canReadOn) {
+        const isSample = prefix.length > 0 && searchedKeys === 0;
+        const wantedKeys = isSample ? 1 : remaining / selectivity;
+        const chosen = chooseBuckets(state, database, bucket, wantedKeys, asOf);
+        last = chosen.last;
+        searchedKeys += chosen.keyCount;
+      }
+      const page = await readPage(state, database, cursor, remaining, time, prefix, {
+        last,
+        selectivity,
+      });
+      if (canReadOn) foundKeys += page.items.length;
       const expired = page.items.filter(({ meta }) => time.filter.omits(meta.expiresAt)).length;
       remaining -= page.items.length - expired + Math.ceil(expired * EXPIRED_KEY_WEIGHT);
       for (const { key, meta } of page.items) {
@@ -157,11 +194,11 @@ export async function scanBuckets(
         remainingBytes -= key.length;
       }
       if (!page.done) {
-        cursor = { bucket, after: nextCursor(page) };
+        cursor = positionAfter(page);
         break;
       }
     }
-    cursor = { bucket: bucket + 1, after: null };
+    cursor = { bucket: last + 1, after: null };
     if (slot !== null) return { kind: 'reply', reply: [null, items, count - remaining] };
   }
   const next = cursor.bucket < BUCKETS ? encodePosition(cursor) : null;
@@ -250,9 +287,16 @@ export async function randomKey(
   const pickId = `${database}:${bucket}`;
   let cursor: ScanPosition = { bucket, after: lastPicks.get(pickId) ?? null };
   let remaining = state.mayHaveLiveKeys(bucket, database, time.filter.asOf) ? skip : 0;
+  // The read that skips the last keys also fetches the one after them, which is usually the result.
+  let candidate: ScanPage['items'][number] | undefined;
   while (remaining > 0) {
-    const limit = Math.min(remaining, SEARCH_PAGE_KEYS);
+    const limit = Math.min(remaining + 1, SEARCH_PAGE_KEYS);
     const page = await readPage(state, database, cursor, limit, time);
+    candidate = page.items[remaining];
+    if (candidate !== undefined) {
+      cursor = { bucket, after: must(page.items[remaining - 1], 'the last skipped key').key };
+      break;
+    }
     if (page.done && cursor.after === null) break;
     remaining -= page.items.length;
     cursor = { bucket, after: nextCursor(page) };
@@ -260,6 +304,8 @@ export async function randomKey(
   if (cursor.after !== null && state.keyCount(bucket, database) > MAX_RANDOM_SKIP)
     lastPicks.set(pickId, copyBytes(cursor.after));
   else lastPicks.delete(pickId);
+  if (candidate !== undefined && !time.filter.omits(candidate.meta.expiresAt))
+    return needsTime(time, candidate.meta) ? NEEDS_TIME : toResult(candidate.key);
   const { first, last } = buckets;
   const count = last - first + 1;
   let pageKeys = FIRST_PAGE_KEYS;

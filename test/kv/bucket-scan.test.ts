@@ -20,8 +20,11 @@ import {
   keyHash,
 } from '../../src/kv/scan-cursor.js';
 import { createStateMachine, type StateMachine } from '../../src/kv/state-machine.js';
+import { contains } from '../../src/shard/descriptor.js';
 import { keyBucket, keySlot } from '../../src/shard/slot.js';
-import { descriptorAt, openState, put, refFor } from '../storage/store/helpers.js';
+import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
+import type { ShardState } from '../../src/storage/store/types.js';
+import { del, descriptorAt, openShard, openState, put, refFor } from '../storage/store/helpers.js';
 import { manualClock } from '../support/manual-clock.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
 
@@ -47,6 +50,8 @@ const text = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
 const texts = (items: readonly Uint8Array[]): string[] => items.map(text);
 const position = (bucket: number, after: string | null = null) =>
   encodePosition({ bucket, after: after === null ? null : bytes(after) });
+
+const names = (prefix: string, length: number) => Array.from({ length }, (_, i) => prefix + i);
 
 describe('positions and cursors', () => {
   it('round-trip and reject invalid input', () => {
@@ -174,8 +179,10 @@ describe('a bucket scan', () => {
       const result = await driver.readRaw(command('randomkey'), true);
       expect(result).toMatchObject({ reply: [53, expect.any(Uint8Array), expect.any(Number)] });
     }
-    const read = new Set(scan.mock.calls.map(([{ buckets }]) => buckets?.first));
-    expect(read).toEqual(new Set(live.map((key) => keyBucket(bytes(key)))));
+    const isRead = (bucket: number) =>
+      scan.mock.calls.some(([{ buckets }]) => contains(buckets!, bucket));
+    const used = new Set(Array.from({ length: 50 }, (_, i) => keyBucket(bytes(`gone${i}`))));
+    expect([...used].filter(isRead)).toEqual(live.map((key) => keyBucket(bytes(key))));
   });
 
   it('requests a time entry if a key expired ahead of log time', async () => {
@@ -296,6 +303,16 @@ describe('dbsize and randomkey', () => {
     expect([...parts].sort().join('')).toBe('012345');
   });
 
+  it('skip and pick with one read', async () => {
+    const driver = await Driver.open();
+    await driver.write('mset', ...names('{a}', 20).flatMap((name) => [name, '']));
+    const scan = vi.spyOn(driver.state, 'scan');
+    const picked = new Set<string | undefined>();
+    for (let i = 0; i < 200; i++) picked.add((await driver.read('randomkey')).split(', ')[1]);
+    expect(picked.size).toBe(20);
+    expect(scan).toHaveBeenCalledTimes(200);
+  });
+
   it('count and sample the existing keys', async () => {
     const driver = await Driver.open();
     expect(await driver.read('dbsize')).toBe('0');
@@ -340,7 +357,6 @@ it('ends a page early if a slow disk has no keys with the prefix', async () => {
 it.each([0, 5, 100])('finds a rare prefix with %i more keys in one bucket', async (tagged) => {
   const { state } = await openState();
   const shard = state.create(descriptorAt(state.allocatePrefix()));
-  const names = (prefix: string, length: number) => Array.from({ length }, (_, i) => prefix + i);
   const wanted = [...names('x', 10), ...names('x{a}', tagged)].sort();
   wanted.sort((a, b) => refFor(a).bucket - refFor(b).bucket);
   for (const name of [...names('k', 500), ...wanted]) await put(shard, name, 'v');
@@ -360,4 +376,109 @@ it.each([0, 5, 100])('finds a rare prefix with %i more keys in one bucket', asyn
   expect(found).toEqual(wanted);
   if (tagged === 0) expect(scan.mock.calls.length).toBeLessThan(20);
   await state.close();
+});
+
+describe('a read of several buckets', () => {
+  const time = { now: at(0), wallOffsetMs: 0, logTimeSynced: true, deadline: undefined };
+  const inWalkOrder = (keys: Iterable<string>): string[] =>
+    [...keys].sort().sort((a, b) => refFor(a).bucket - refFor(b).bucket);
+
+  async function readPage(shard: ShardState, from: Uint8Array, prefix: string, count: number) {
+    const request = { ...parseWalk([from]), prefix: bytes(prefix), count, database: 0 };
+    const result = await scanBuckets(shard, request, toScanTime(shard, time));
+    if (result.kind !== 'reply') throw new Error('no page');
+    const [next, keys] = replyOf(result) as WalkReply;
+    expect(keys.length).toBeLessThanOrEqual(count);
+    return { next, keys: texts(keys) };
+  }
+
+  async function readAll(shard: ShardState, prefix: string, count: number): Promise<string[]> {
+    const found: string[] = [];
+    for (let from: Uint8Array | null = position(0); from !== null; ) {
+      const { next, keys } = await readPage(shard, from, prefix, count);
+      found.push(...keys);
+      from = next;
+    }
+    return found;
+  }
+
+  it('returns each key once and in order, flushed or not, in a merged shard', async () => {
+    const key = fc
+      .tuple(fc.constantFrom('a:', 'a:{tag}', 'b:', 'b:{other}'), fc.nat(60))
+      .map((parts) => parts.join(''));
+    const step = fc.record({ key, action: fc.nat(9) });
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { maxLength: 200, size: 'max' }),
+        fc.constantFrom('', 'a:', 'a:1', 'b:{other}', 'c'),
+        fc.integer({ min: 1, max: 100 }),
+        fc.nat(254),
+        async (steps, prefix, count, cut) => {
+          const { state } = await openState();
+          // After a merge, the later buckets can come first in the store.
+          const [low, high] = [state.allocatePrefix(), state.allocatePrefix()];
+          const spans = [
+            { range: { first: 0, last: cut }, storagePrefix: high },
+            { range: { first: cut + 1, last: 255 }, storagePrefix: low },
+          ];
+          const shard = state.create(descriptorAt(low, { spans }));
+          const model = new Set<string>();
+          for (const [i, { key, action }] of steps.entries()) {
+            if (action < 3 && model.delete(key)) await del(shard, key);
+            else {
+              await put(shard, key, 'v');
+              model.add(key);
+            }
+            if (i % 80 === 50) await state.flush();
+          }
+          const expected = inWalkOrder(model).filter((name) => name.startsWith(prefix));
+          expect(await readAll(shard, prefix, count)).toEqual(expected);
+          await state.close();
+        },
+      ),
+      { numRuns: 40 },
+    );
+  });
+
+  it('ends at the new boundary if the shard splits between two reads of a page', async () => {
+    const { state, shard } = await openShard();
+    const keys = inWalkOrder(names('k', 500));
+    for (const name of keys) await put(shard, name, 'v');
+    await state.flush();
+    const scan = shard.scan.bind(shard);
+    vi.spyOn(shard, 'scan').mockImplementation((range) =>
+      scan(range).finally(() => shard.update({ range: { first: 0, last: 99 } })),
+    );
+    const found = await readPage(shard, position(0), '', 1000);
+    expect(decodePosition(found.next!)).toEqual({ bucket: 100, after: null });
+    expect(found.keys).toEqual(keys.filter((name) => refFor(name).bucket < 100));
+    await state.close();
+  });
+
+  it('opens few iterators, and reads few records that it does not return', async () => {
+    const store = await openMemoryStore();
+    const { state, shard } = await openShard({ store });
+    const wanted = names('a:', 400);
+    for (const name of [...wanted, ...names('b:', 4000)]) await put(shard, name, 'v');
+    await state.flush();
+    let records = 0;
+    const iterate = store.iterate.bind(store);
+    const opened = vi.spyOn(store, 'iterate').mockImplementation((range) => {
+      const iterator = iterate(range);
+      const next = async (count: number) => {
+        const pairs = await iterator.next(count);
+        records += pairs.length;
+        return pairs;
+      };
+      return { ...iterator, next };
+    });
+    expect(await readAll(shard, 'a:', 1000)).toEqual(inWalkOrder(wanted));
+    expect(opened.mock.calls.length).toBeLessThan(25);
+    expect(records).toBeGreaterThan(wanted.length);
+    expect(records).toBeLessThan(4 * wanted.length);
+    records = 0;
+    await readPage(shard, position(0), '', 50);
+    expect(records).toBeLessThan(100);
+    await state.close();
+  });
 });

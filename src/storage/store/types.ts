@@ -243,6 +243,10 @@ export interface ScanRange {
   readonly keysOnly: boolean;
   /** Restricts the scan to these buckets. */
   readonly buckets?: BucketRange;
+  /** Sorts by bucket first, and by key within a bucket. `from` and `to` apply to every bucket. */
+  readonly byBucket?: boolean;
+  /** The estimated fraction of a bucket's keys that are in the range. Affects only speed. Default: 1. */
+  readonly selectivity?: number;
   /** The scan fails with `TIMEOUT` if it is still queued at this time. */
   readonly deadline?: MonoMs;
   /** Called at the instant whose state the page shows. */
@@ -257,6 +261,8 @@ export interface ScanPage {
     readonly value: Uint8Array | null;
   }[];
   readonly done: boolean;
+  /** The bucket of the next key in the range, if the page is full. */
+  readonly nextBucket?: number;
 }
 
 export interface NodeStateHooks {

@@ -1,7 +1,7 @@
 /**
  * Reads one page of an ordered key scan by merging the overlay with a cursor for each bucket. The
  * overlay and a store snapshot are captured at the same instant, so a concurrent flush can neither
- * hide nor duplicate a key.
+ * hide nor duplicate a key. RKV.SCAN merges in key order, and SCAN and KEYS in bucket order.
  */
 
 import TinyQueue from 'tinyqueue';
@@ -32,7 +32,8 @@ import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
 const MIN_REFILL_KEYS = 2;
 const MAX_REFILL_KEYS = 1000;
-/** A busy node completes one read per event-loop iteration, so a single bucket is read in large pages. */
+const REFILL_GROWTH = 4;
+/** A busy node completes one read per event-loop iteration, so consecutive keys are read in large pages. */
 const BUCKET_READ_AHEAD_BYTES = 128 * 1024;
 /** A page starts with a seek in every bucket. On cold data, one iterator would take seconds for them. */
 const MAX_ITERATORS = 4;
@@ -75,11 +76,7 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
     (bucket) => new BucketCursor(shard, bucket, range),
   );
   if (cursors.length === 0 && overlay.length === 0) return { items: [], done: true };
-  // Without the bound, a read would run on past the range, through other tables and their tombstones.
-  const options =
-    cursors.length === 1 && !range.reverse
-      ? { readAheadBytes: BUCKET_READ_AHEAD_BYTES, lt: (cursors[0] as BucketCursor).endKey() }
-      : { reverse: range.reverse };
+  const options = iteratorOptions(cursors, range);
   const { descriptor } = shard;
   const { store } = shard.context;
   const merge = (snapshot: StoreSnapshot | null) => {
@@ -111,6 +108,15 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   } finally {
     await snapshot.close();
   }
+}
+
+function iteratorOptions(cursors: readonly BucketCursor[], { reverse, byBucket }: ScanRange) {
+  const last = cursors.at(-1);
+  if (last === undefined || reverse || (cursors.length > 1 && !byBucket)) return { reverse };
+  // Without the bound, a read would run on past the range, through other tables and their tombstones.
+  // Several buckets have no common bound, because their storage prefixes can be in any order.
+  const bound = cursors.length === 1 ? { lt: last.endKey() } : {};
+  return { readAheadBytes: BUCKET_READ_AHEAD_BYTES, ...bound };
 }
 
 /** The buckets that may have stored keys in the range, according to the counters and the key filter. */
@@ -177,9 +183,19 @@ function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
   return found;
 }
 
+type Comparator = (a: OverlayKey | StoredKey, b: OverlayKey | StoredKey) => number;
+
+/** The order in which a scan returns its keys. */
+function comparatorFor({ reverse, byBucket }: ScanRange): Comparator {
+  const sign = reverse ? -1 : 1;
+  const byKey: Comparator = (a, b) => (a.key < b.key ? -sign : a.key === b.key ? 0 : sign);
+  return byBucket ? (a, b) => sign * (a.bucket - b.bucket) || byKey(a, b) : byKey;
+}
+
 class ScanPageBuilder {
   readonly #shard: ShardAccess;
   readonly #range: ScanRange;
+  readonly #compare: Comparator;
   readonly #overlay: TinyQueue<OverlayKey>;
   readonly #stored: TinyQueue<BucketCursor>;
   /** Null for a keys-only scan. */
@@ -200,18 +216,18 @@ class ScanPageBuilder {
     this.#shard = shard;
     this.#range = range;
     this.#snapshot = snapshot;
-    const sign = range.reverse ? -1 : 1;
-    const compare = (a: ByteKey, b: ByteKey): number => (a < b ? -sign : a === b ? 0 : sign);
-    this.#overlay = new TinyQueue(overlay, (a, b) => compare(a.key, b.key));
+    const compare = comparatorFor(range);
+    this.#compare = compare;
+    this.#overlay = new TinyQueue<OverlayKey>(overlay, compare);
     this.#stored = new TinyQueue<BucketCursor>([], (a, b) =>
-      compare((a.current as StoredKey).key, (b.current as StoredKey).key),
+      compare(a.current as StoredKey, b.current as StoredKey),
     );
   }
 
   async read(
     cursors: readonly BucketCursor[],
     iterators: readonly StoreIterator[],
-  ): Promise<{ items: Item[]; done: boolean }> {
+  ): Promise<ScanPage & { items: Item[] }> {
     const shard = this.#shard;
     const range = this.#range;
     const { clock } = shard.context;
@@ -224,7 +240,10 @@ class ScanPageBuilder {
     for (;;) {
       const blockedOn = this.#mergeBuffered();
       if (blockedOn === 'end') return { items: this.#items, done: true };
-      if (blockedOn === 'full') return { items: this.#items, done: false };
+      if (blockedOn === 'full') {
+        const next = this.#pickNext(this.#overlay.peek(), this.#stored.peek()?.current);
+        return { items: this.#items, done: false, nextBucket: next.bucket };
+      }
       if (blockedOn instanceof BucketCursor) {
         if (this.#items.length > 0 && clock.monotonic() >= end) {
           return { items: this.#items, done: false };
@@ -279,8 +298,7 @@ class ScanPageBuilder {
   #pickNext(dirty: OverlayKey | undefined, stored: StoredKey | undefined) {
     if (dirty === undefined) return stored as StoredKey;
     if (stored === undefined) return dirty;
-    const isDirty = this.#range.reverse ? dirty.key >= stored.key : dirty.key <= stored.key;
-    return isDirty ? dirty : stored;
+    return this.#compare(dirty, stored) <= 0 ? dirty : stored;
   }
 
   #emitDirty(dirty: OverlayKey): void {
@@ -318,16 +336,31 @@ class ScanPageBuilder {
   }
 
   async #refillCursor(cursor: BucketCursor): Promise<void> {
-    const remaining = this.#range.count - this.#items.length + this.#deletedCount;
-    // A little over the fair share: keys are spread over the buckets by their hash.
-    const share = Math.ceil((remaining / this.#bucketCount) * 1.25) + 1;
-    const count = Math.min(Math.max(share, MIN_REFILL_KEYS), MAX_REFILL_KEYS);
+    const count = Math.min(Math.max(this.#refillKeys(cursor), MIN_REFILL_KEYS), MAX_REFILL_KEYS);
     const shared = must(this.#iterators.get(cursor), 'the iterator of a cursor');
     if (shared.lastReader !== cursor) shared.iterator.seek(cursor.seekTarget());
     shared.lastReader = cursor;
     await cursor.refill(shared.iterator, count);
     if (this.#shard.detached) throw replicaReplacedError();
     if (cursor.current !== undefined) this.#stored.push(cursor);
+  }
+
+  /**
+   * How many records to read for a cursor. Too few cost another read. Too many are wasted, because
+   * an iterator that serves several buckets does not stop at the end of the range.
+   */
+  #refillKeys({ bucket, keysRead }: BucketCursor): number {
+    const { count, database, byBucket, selectivity = 1 } = this.#range;
+    const remaining = count - this.#items.length + this.#deletedCount;
+    // A little over the fair share: keys are spread over the buckets by their hash.
+    const share = Math.ceil((remaining / this.#bucketCount) * 1.25) + 1;
+    if (!byBucket || this.#bucketCount === 1) return share;
+    // One bucket may hold the whole rest of the page, for example the keys of one hash tag.
+    if (keysRead > 0) return Math.min(REFILL_GROWTH * keysRead, remaining + 1);
+    // The mean plus one standard deviation, and one more record to see that the range has ended.
+    const keyCount = this.#shard.counters.keyCount(bucket, database);
+    const mean = keyCount * selectivity;
+    return Math.min(Math.ceil(mean + Math.sqrt(mean)), keyCount, remaining) + 1;
   }
 
   #isFull(key: ByteKey, meta: KeyMeta): boolean {
@@ -364,6 +397,8 @@ const MAX_BUFFERED_VALUE_BYTES = 64 * 1024;
  */
 class BucketCursor {
   readonly bucket: number;
+  /** The records in the range that were read so far. */
+  keysRead = 0;
   readonly #shard: ShardAccess;
   readonly #range: ScanRange;
   /** Captured at construction, because the bucket may leave the shard during the scan. */
@@ -408,7 +443,9 @@ class BucketCursor {
     this.#index = 0;
     // A reverse seek may land on a key outside the range, so read one extra.
     const pageSize = this.#range.reverse ? count + 1 : count;
-    while (this.#page.length === 0 && !this.#ended) this.#addPage(await iterator.next(pageSize));
+    // A page stays empty while it has only keys that FLUSHDB removed, and there can be many of them.
+    for (let size = pageSize; this.#page.length === 0 && !this.#ended; size *= REFILL_GROWTH)
+      this.#addPage(await iterator.next(Math.min(size, MAX_REFILL_KEYS)));
   }
 
   #addPage(pairs: StorePage): void {
@@ -430,6 +467,7 @@ class BucketCursor {
         break;
       }
       this.#last = name;
+      this.keysRead++;
       const record = this.#decode(key, name, asBuffer(stored));
       // Skip keys that FLUSHDB removed but GC has not yet deleted.
       if (record.meta.revision > this.#clearedUpTo) this.#page.push(record);
