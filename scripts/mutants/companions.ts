@@ -88,13 +88,18 @@ export const COMPANION_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'one that is left out keeps its writes',
-    [BUFFERED_TXN, '_REPLY_BYTES) throw COMPANION_TOO_LONG;', '_REPLY_BYTES) break;'],
+    [BUFFERED_TXN, '_REPLY_BYTES) throw COMPANION_LEFT_OUT;', '_REPLY_BYTES) break;'],
     unit('leaves out a companion whose reply is too large'),
-    scenario('left out for the size of its reply'),
+  ),
+  mutant(
+    'their TTLs count from the start of the long command',
+    [BUFFERED_TXN, 'if (this.#companionStepLimit !== Infinity) throw COMPANION_LEFT_OUT;', ''],
+    unit('leaves out a companion that asks for the time'),
+    scenario('starts the TTL of SET'),
   ),
   mutant(
     'their steps are unlimited',
-    [BUFFERED_TXN, 'this.steps + steps;', 'Infinity;'],
+    [BUFFERED_TXN, '2 * this.steps + steps;', 'Infinity;'],
     unit('leaves out a companion that takes too many steps'),
     RULES,
   ),

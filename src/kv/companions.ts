@@ -22,7 +22,7 @@ import { type CommandRequest, declaredKeys, type Request } from './request.js';
 export const MAX_COMPANIONS = 16;
 
 /**
- * Whether a request can share a revision with others, and needs nothing else of its own.
+ * Whether a request can run in one transaction with others, without its client noticing. Two kinds cannot:
  *
  * - An `rkv` command can report its revision, also from a script or a batch. If `RKV.SET k` returned r,
  *   and `APPEND k` got r too, a later compare-and-set on r would overwrite the APPEND.
@@ -50,6 +50,9 @@ export function companionsOf(first: Request, later: Iterable<Request>): CommandR
     if (!mayShareTransaction(request) || request.spec.hasUndeclaredKeys) break;
     // The same command is probably long too, as in a bulk load. Finding that out would waste a run.
     if (request.name === first.name) break;
+    // Any command that asks for the time is left out when it runs (`BufferedTxn.now`). These two are
+    // common enough to spare the long command a second run.
+    if (request.name === 'expire' || request.name === 'pexpire') break;
     const keys = keyIds(request);
     if (keys.length === 0 || !keys.every((key) => locked.has(key))) break;
     if (companions.push(request) === MAX_COMPANIONS) break;

@@ -29,6 +29,7 @@ describe('choosing companions', () => {
     ['another key', parse('del tmp other')],
     ['another database', parse('del tmp', 1)],
     ['the same command', STORE],
+    ['a relative expiry', parse('expire tmp 1')],
     ['no key', parse('publish tmp m')],
     ['undeclared keys', parse('sort tmp by w*')],
     ['a script', parse('eval return 1 tmp')],
@@ -101,14 +102,19 @@ describe('running companions', () => {
   });
 
   it('leaves out a companion that takes too many steps, with all its writes', () => {
-    const lines = ['zunionstore tmp 1 a', 'zcard tmp', 'zpopmin a 200', 'del tmp'];
-    expect(run(lines, 5000)).toMatchObject({ replies: [200, 200], writes: [['tree tmp']] });
+    const lines = ['copy a tmp', 'zcard tmp', 'zunionstore a 2 a tmp', 'del tmp'];
+    expect(run(lines, 5000)).toMatchObject({ replies: [1, 200], writes: [['tree tmp']] });
   });
 
   it('leaves out a companion whose reply is too large', () => {
-    const lines = ['setrange s 600000 x', 'get s', 'getdel s'];
-    const { replies, writes } = run(lines);
-    expect(replies.length).toBe(2);
+    const lines = ['setrange s 6000000 x', 'get s', 'get s', 'getdel s'];
+    const { replies, writes } = run(lines, 2 ** 24);
+    expect(replies.length).toBe(3);
     expect(writes).toEqual([['tree s']]);
+  });
+
+  it('leaves out a companion that asks for the time, but not a long command', () => {
+    const lines = ['set s v ex 5', 'strlen s', 'getex s px 10', 'del s'];
+    expect(run(lines)).toMatchObject({ replies: ['OK', 1], writes: [['string s']] });
   });
 });

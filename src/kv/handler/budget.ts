@@ -18,7 +18,7 @@ export interface Budget {
   readonly replyStream?: ReplyStream | undefined;
   /**
    * Set in a worker, where a group consists of a long command and its companions (kv/companions.ts).
-   * The companions share this many steps.
+   * The companions share this many steps, plus as many as the long command has taken.
    */
   readonly companionSteps?: number;
   /** Called once the steps are used up. Returns the new limit on `usedSteps`, or throws. */

@@ -1,6 +1,7 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
 
 import type { NameRange } from '../../api/key-range.js';
+import { MAX_REPLY_BYTES } from '../../api/limits.js';
 import {
   bulk,
   type ChannelMessage,
@@ -83,17 +84,18 @@ class KeyReporter {
   }
 }
 
-/** Limits the replies and messages of a long command's companions, which are never streamed. */
-const MAX_COMPANION_REPLY_BYTES = 1024 * 1024;
-/** Unwinds a companion. It differs from `OVER_BUDGET`, with which a worker ends the whole run. */
-const COMPANION_TOO_LONG = new Error('the companions of a long command exceed their budget');
+/**
+ * Unwinds a companion that must run after the long command has committed. It differs from
+ * `OVER_BUDGET`, with which a worker ends the whole run.
+ */
+const COMPANION_LEFT_OUT = new Error('a command cannot run together with the long command');
 
 /** The outcome of `BufferedTxn.runWithCompanions`. */
 export type CompanionRun =
   /** A result for the long command, and one for each companion unless the long command has failed. */
   | { readonly kind: 'ran'; readonly results: readonly SingleResult[] }
-  /** The transaction must be discarded. Only the first `fittingCount` companions fit in their budget. */
-  | { readonly kind: 'too-long'; readonly fittingCount: number };
+  /** The transaction must be discarded. Only the first `fittingCount` companions can run with it. */
+  | { readonly kind: 'left-out'; readonly fittingCount: number };
 
 /** One attempt at a request. */
 export class BufferedTxn implements Txn, KeyOwner {
@@ -113,7 +115,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly #seed: number;
   readonly #budget: Budget;
   #maxSteps: number;
-  /** The value of `steps` beyond which the running companion is too long. */
+  /** The value of `steps` beyond which the running companion is too long. Infinity while none runs. */
   #companionStepLimit = Infinity;
   #random: Prng | null = null;
   #retainedBytes = 0;
@@ -137,6 +139,9 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   get now(): EpochMs {
+    // A transaction's time is that of its start. If a ZINTERSTORE takes two seconds, a companion that
+    // sets a TTL of one second would leave a key that has expired before the client gets its replies.
+    if (this.#companionStepLimit !== Infinity) throw COMPANION_LEFT_OUT;
     return this.source.now;
   }
 
@@ -183,7 +188,8 @@ export class BufferedTxn implements Txn, KeyOwner {
    * Like `run`, for a long command and its companions. Each has its own result, but they share one list
    * of `mutations`, which has only the net change to each key.
    *
-   * @param steps - The execution budget that the companions share.
+   * @param steps - Together, the companions may take this many steps more than the long command has.
+   *   They can thus read all that it has computed, but hold its locks only about twice as long.
    */
   runWithCompanions(
     first: SingleRequest,
@@ -193,13 +199,14 @@ export class BufferedTxn implements Txn, KeyOwner {
     const results: SingleResult[] = [];
     try {
       results.push(this.#runRequest(first));
-      this.#companionStepLimit = this.steps + steps;
+      this.#companionStepLimit = 2 * this.steps + steps;
       this.#maxSteps = Math.min(this.#maxSteps, this.#companionStepLimit);
       let bytes = 0;
       for (const companion of companions) {
         const result = this.#takeResult(this.#withSavepoint(() => this.#runMember(companion)));
         bytes += replyBytes(toRecorded(result));
-        if (bytes > MAX_COMPANION_REPLY_BYTES) throw COMPANION_TOO_LONG;
+        // The replies of a group are never streamed.
+        if (bytes > MAX_REPLY_BYTES) throw COMPANION_LEFT_OUT;
         results.push(result);
       }
       this.#companionStepLimit = Infinity;
@@ -207,8 +214,8 @@ export class BufferedTxn implements Txn, KeyOwner {
       return { kind: 'ran', results };
     } catch (error) {
       // The savepoint cannot undo such a companion, which may have stopped in the middle of a tree edit.
-      if (error === COMPANION_TOO_LONG)
-        return { kind: 'too-long', fittingCount: results.length - 1 };
+      if (error === COMPANION_LEFT_OUT)
+        return { kind: 'left-out', fittingCount: results.length - 1 };
       // A companion's own error ends at its savepoint, so this is the long command's. Nothing is written.
       if (error instanceof CommandError) return { kind: 'ran', results: [{ reply: error.reply }] };
       throw error;
@@ -350,7 +357,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   #extendBudget(): void {
-    if (this.steps > this.#companionStepLimit) throw COMPANION_TOO_LONG;
+    if (this.steps > this.#companionStepLimit) throw COMPANION_LEFT_OUT;
     this.#maxSteps = Math.min(this.#budget.extend(this.steps), this.#companionStepLimit);
   }
 

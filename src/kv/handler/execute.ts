@@ -136,7 +136,7 @@ function executeGroup(
   };
 }
 
-/** Runs a long command and as many of its companions as fit in `steps`, as one transaction. */
+/** Runs a long command and as many of its companions as can run with it, as one transaction. */
 function executeWithCompanions(
   source: TxnSource,
   { members }: GroupRequest,

@@ -773,7 +773,8 @@ export class WriteQueue {
     };
     if (!this.#reads.add({ work: READ_NOTHING, mode, deadline, trace, done }))
       done({ kind: 'refused', code: 'OVERLOADED' });
-    // A round of writes is followed by `ReadQueue.submit`, but an overtaking operation is not.
+    // The replica submits new reads after each round of writes. A request that was blocked by a lock may
+    // instead be evaluated between rounds, when the lock is released, so it must ask for another round.
     else if (pending.blocked !== undefined) this.#replica.wake();
   }
 

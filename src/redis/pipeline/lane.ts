@@ -178,8 +178,9 @@ export class Lane {
   }
 
   /**
-   * `#maxMembers`, unless that would separate the first command from its companions. A group that ends
-   * before a long command often leaves a limit of 1, just when that command is next.
+   * `#maxMembers`, unless that would separate the first command from its companions. For example, the group
+   * `SET x`, `ZINTERSTORE tmp`, `DEL tmp` ends after the SET, because the next member is long. That lowers
+   * `#maxMembers` to 1, so the ZINTERSTORE would be sent without its DEL.
    */
   #groupLimit(first: PendingCommand): number {
     if (this.#maxMembers > MAX_COMPANIONS) return this.#maxMembers;

@@ -443,7 +443,8 @@ export class Pipeline implements Requester {
       group.length === 1
         ? (first.request as Request)
         : groupRequest(group.map(({ request }) => request as SingleRequest));
-    // WATCH is a barrier, so if any command of the group follows one, the first does.
+    // A WATCH waits for all earlier commands, so it never falls between two members of a group. If any
+    // member arrived while keys were watched, the first one did too.
     const read = first.followsWatch
       ? LINEARIZABLE
       : selectReadMode(this.#client, this.#context.limits);

@@ -187,7 +187,7 @@ it('takes no command that breaks a rule, and none behind it', async () => {
     [0, STORE, 'SELECT 1'],
     [0, STORE, 'SORT tmp BY nosort LIMIT 0 1'],
     [0, STORE, 'RKV.DEL tmp'],
-    [0, STORE, 'ZUNIONSTORE tmp 2 a b'],
+    [0, STORE, 'ZUNIONSTORE tmp 8 a b a b a b a b'],
     [0, "EVAL return(redis.call('zinterstore','tmp',2,'a','b')) 3 tmp a b"],
     [0, 'HELLO 3', 'CLIENT TRACKING ON NOLOOP', STORE],
   ];
@@ -208,15 +208,28 @@ it('gives each command its own error and keyspace notifications', async () => {
   expect(heard.slice(1).map((message) => (message as Plain[])[2])).toEqual(['zinterstore', 'del']);
 });
 
-it('writes once if a companion is left out for the size of its reply', async () => {
-  const scenario = await open({ shards: 1, shortCommandSteps: 400_000 });
-  const value = 'x'.repeat(600_000);
-  await call(scenario, 1, [`SET s ${value}`]);
-  // Naming many keys makes the MSETNX long. It writes nothing, since `s` exists.
-  const long = `MSETNX ${members('k', 4000).join(' v ')} v s v`;
-  const replies = await call(scenario, 1, [long, 'GET s', 'GETDEL s']);
-  expect(replies.map((reply) => reply === value || reply)).toEqual([0, true, true]);
-  expect(longCommandsOf(scenario, 1).ended.completed).toBe(1);
+it.each(['EXPIRE tmp 1', 'SET tmp v EX 1'])(
+  'starts the TTL of %s once the long command has committed',
+  async (line) => {
+    const scenario = await openWithSets();
+    let isDelayed = false;
+    scenario.cluster.steps.active.add(({ name, node, pending, write }) => {
+      if (name !== 'prepare' || isDelayed) return false;
+      isDelayed = true;
+      node.running?.process.schedule(1500, 'slow prepare', () => write(pending));
+      return true;
+    });
+    await call(scenario, 3, [STORE, line]);
+    expect(isDelayed).toBe(true);
+    expect(await call(scenario, 3, ['EXISTS tmp'])).toEqual([1]);
+  },
+);
+
+it('keeps a read of the whole result with the long command', async () => {
+  const scenario = await openWithSets({}, { shortCommandSteps: 10_000 });
+  const before = longCommandsOf(scenario, 3).ended.completed;
+  expect(await call(scenario, 3, [STORE, 'ZRANGE tmp 0 -1', 'DEL tmp'])).toEqual([300, NAMES, 1]);
+  expect(longCommandsOf(scenario, 3).ended.completed).toBe(before + 1);
 });
 
 describe('after a try that has committed without an answer', () => {

@@ -41,7 +41,7 @@ export interface Output {
   readonly kind: 'output';
   /** The results, each written by `writeResult`, in a buffer of their own. */
   readonly encoded: Uint8Array;
-  /** How many of them belong to companions. Null unless the result is that of a group. */
+  /** How many of them belong to companions. Null if the task had none, or failed as a whole. */
   readonly companionCount: number | null;
   /** As measured by `replyBytes`. */
   readonly bytes: number;

@@ -289,7 +289,8 @@ export class WorkerRunner {
     const readNext = () => this.#deps.scheduler.runSteps(readResultInSteps(reader));
     const decoded = await readNext();
     const first = isStreamed ? { ...decoded, reply: must(this.#sink, 'a sink') } : decoded;
-    // A bug in a handler fails a command with companions as a whole, and they then run one by one.
+    // If a handler has a bug, the worker returns one error and cannot say whose it is. A single result
+    // for a group tells the sender to run the members one by one.
     const hasFailedAsWhole = this.#work.kind === 'group' && companionCount === null;
     if (this.#txn.request.work.kind !== 'group' || hasFailedAsWhole) return first;
     const results: SingleResult[] = [first];
