@@ -90,12 +90,13 @@ export const COMPANION_MUTANTS: readonly Mutant[] = [
     'one that is left out keeps its writes',
     [BUFFERED_TXN, '_REPLY_BYTES) throw COMPANION_LEFT_OUT;', '_REPLY_BYTES) break;'],
     unit('leaves out a companion whose reply is too large'),
+    scenario('left out for the size of its reply'),
   ),
   mutant(
     'their TTLs count from the start of the long command',
     [BUFFERED_TXN, 'if (this.#companionStepLimit !== Infinity) throw COMPANION_LEFT_OUT;', ''],
     unit('leaves out a companion that asks for the time'),
-    scenario('starts the TTL of SET'),
+    scenario('starts the TTL of'),
   ),
   mutant(
     'their steps are unlimited',
@@ -113,8 +114,8 @@ export const COMPANION_MUTANTS: readonly Mutant[] = [
     'the net deletion is dropped',
     [
       'src/kv/handler/execute.ts',
-      'const writes = txn.mutations.length === 0 ? NO_WRITES : [txn.mutations];',
-      "const writes = [txn.mutations.filter(({ kind }) => kind !== 'delete')];",
+      'run.results.map(toRecorded) }, writes };',
+      "run.results.map(toRecorded) }, writes: [txn.mutations.filter(({ kind }) => kind !== 'delete')] };",
     ],
     scenario('deletes an earlier one'),
     scenario('fails a WATCH of a temporary key'),

@@ -42,16 +42,17 @@ export const READ_LIKE_MUTANTS: readonly Mutant[] = [
     scenario('after a retry by the router'),
   ),
   mutant(
-    'the transport sends a call again after a reconnect',
+    'the transport sends each call twice',
     [
       'src/rpc/transport/peer-queues.ts',
       'this.#calls.request(method, body, deadline, done);',
       `this.#calls.request(method, body, deadline, (error, response) => {
-        if (error !== null) this.#calls.request(method, body, deadline, () => undefined);
+        this.#calls.request(method, body, deadline, () => undefined);
         done(error, response);
       });`,
     ],
-    { file: 'test/rpc/transport/conformance/adapters.test.ts', test: 'at most once' },
+    { file: 'test/rpc/transport/conformance', test: 'at most once' },
+    scenario('from the transport'),
   ),
   mutant(
     'leadership is not confirmed',
@@ -70,12 +71,12 @@ export const READ_LIKE_MUTANTS: readonly Mutant[] = [
   mutant(
     'it does not wait for entries in flight',
     [WRITE_QUEUE, 'this.#inFlight.includes(lastSeen)', 'false'],
-    scenario('uncommitted write in flight'),
+    scenario('does not show an uncommitted write'),
   ),
   mutant(
     'it does not wait for unproposed entries',
     [WRITE_QUEUE, 'if (this.#unproposed.length > 0) {', 'if (false) {'],
-    scenario('uncommitted write of the same round'),
+    scenario('does not show an uncommitted write'),
   ),
   mutant(
     'it is logged behind an entry in flight',
@@ -94,8 +95,7 @@ export const READ_LIKE_MUTANTS: readonly Mutant[] = [
   mutant(
     'an expiry is not logged',
     [EVALUATOR, ' && !source.needsLogTime', ''],
-    scenario('sees a key expire'),
-    scenario('sees a field expire'),
+    scenario('advances log time if it sees a'),
   ),
   mutant(
     'any write that changes nothing qualifies',
@@ -124,7 +124,7 @@ export const READ_LIKE_MUTANTS: readonly Mutant[] = [
       " || request.kind !== 'command') return false;",
       ") return false; if (request.kind !== 'command') return true;",
     ],
-    scenario('does not answer a transaction'),
+    scenario('a transaction'),
   ),
   mutant(
     "only a group's first member counts",

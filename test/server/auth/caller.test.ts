@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Reply } from '../../../src/api/reply.js';
-import type { Command } from '../../../src/api/request.js';
+import { type Command, LINEARIZABLE } from '../../../src/api/request.js';
 import type { ClusterStatus } from '../../../src/api/status.js';
 import { ALL_GRANTS, type Grants, NO_GRANTS } from '../../../src/api/users.js';
 import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
@@ -302,7 +302,8 @@ describe('scope', () => {
   );
   function run(caller: Caller, ...tokens: [string, ...string[]]) {
     let result: unknown;
-    router.execute(caller.scope({ work: toRequest(command(...tokens)) } as Routed), (reply) => {
+    const routed = { work: toRequest(command(...tokens)), read: LINEARIZABLE } as Routed;
+    router.execute(caller.scope(routed), (reply) => {
       result = plain(reply as Reply);
     });
     return result;

@@ -236,6 +236,19 @@ describe('a late copy of an empty pop takes no element', () => {
     expect(await scenario.execute(command('llen', 'queue'))).toBe('1');
   }
 
+  it('from the transport, which must not make one', async () => {
+    const scenario = await open();
+    const replica = replicaOn(scenario, 1);
+    const write = replica.write.bind(replica);
+    const copies: PendingWrite[] = [];
+    const spy = vi.spyOn(replica, 'write').mockImplementationOnce(write);
+    spy.mockImplementation((copy) => void copies.push(copy));
+    expect(await connect(scenario, 2).run(POP)).toEqual(['nil']);
+    await scenario.advance(20);
+    spy.mockRestore();
+    await expectNoLoss(scenario, () => copies.forEach(write));
+  });
+
   it('after a retry by the router', async () => {
     const scenario = await open();
     const deliver = holdNextWrite(scenario, ({ done }) => done({ kind: 'outcome-unknown' }));
