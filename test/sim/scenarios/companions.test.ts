@@ -209,10 +209,10 @@ it('gives each command its own error and keyspace notifications', async () => {
 });
 
 it('writes once if a companion is left out for the size of its reply', async () => {
-  const scenario = await open({ shards: 1, shortCommandSteps: 1_200_000 });
+  const scenario = await open({ shards: 1, shortCommandSteps: 600_000 });
   await call(scenario, 1, ['SETRANGE s 5999999 x']);
   // Naming many keys makes the MSETNX long. It writes nothing, since `s` exists.
-  const long = `MSETNX ${members('k', 12_000).join(' v ')} v s v`;
+  const long = `MSETNX ${members('k', 5500).join(' v ')} v s v`;
   const replies = await call(scenario, 1, [long, 'GET s', 'GET s', 'GETDEL s']);
   const lengths = replies.map((reply) => (typeof reply === 'string' ? reply.length : reply));
   expect(lengths).toEqual([0, 6e6, 6e6, 6e6]);
