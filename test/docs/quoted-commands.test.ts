@@ -44,9 +44,9 @@ it('quotes only rkv commands and flags that exist', async () => {
       ([, flag = '']) => known.includes(flag) || known.includes(flag.replace(/^no-/, '')),
     );
   };
-  expect(findInvalid(/^\s*(?:\$ )?(?:npx --no-install )?rkv ([a-z][^#|;&\\]*)/, isValid)).toEqual(
-    [],
-  );
+  expect(
+    findInvalid(/^\s*(?:\$ )?(?:npx (?:--no-install )?)?rkv ([a-z][^#|;&\\]*)/, isValid),
+  ).toEqual([]);
 });
 
 it('quotes only npm scripts that exist', () => {
