@@ -71,8 +71,8 @@ export function redisCommandReference(): string[] {
   for (const [prefix, feature] of UNSUPPORTED_MODULES)
     unsupported.push([`\`${displayName(prefix)}*\``, `rkv has no ${feature}.`]);
   return [
-    'Every Redis 7.2 command, and the later ones that rkv implements. The [Redis guide](../guide/redis.md) has the ' +
-      'guarantees and limits that apply to all of them. There is no eviction.',
+    'Every Redis 7.2 command, and the later ones that rkv implements. [Redis guarantees and differences](redis-guarantees.md) has the ' +
+      'rules and limits that apply to all of them. There is no eviction.',
     ...sections,
     '## Unsupported commands',
     markdownTable(['Commands', 'Reason'], unsupported),

@@ -1,6 +1,6 @@
 /**
- * The table of clients in docs/guide/redis.md: with TLS, as a user without admin rights, and
- * through the loss of the master.
+ * The tested clients of docs/reference/redis-guarantees.md: with TLS, as a user without admin
+ * rights, and through the loss of the master.
  *
  * A driver takes a mode and ports as arguments, keeps one client, and answers each input line with
  * one line. `write KEY…` sets each key to its name and prints OK. `read KEY…` prints the values. A

@@ -250,7 +250,7 @@ export const CLIENT = container({
     'tracking (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]': {
       since: '6.0.0',
       summary: 'Turns invalidation messages for client-side caching on or off.',
-      differs: `Invalidations for other clients' writes can follow their replies, and a failover flushes the cache; see the Redis guide. A connection ${PREFIX_LIMIT}.`,
+      differs: `Invalidations for other clients' writes can follow their replies, and a failover can flush the cache; see the Redis guarantees. A connection ${PREFIX_LIMIT}.`,
       isBarrier: true,
       handle: tracking,
     },

@@ -356,7 +356,7 @@ export const TRANSACTION_SPECS = localCommands('transactions', {
     summary: 'Aborts the next EXEC if any of the keys changes.',
     differs:
       'A missing key can count as changed after a failover, a FLUSHDB, or 73,000 deletions of ' +
-      'other keys; see the Redis guide. Watched keys are limited to 16 MiB per connection, ' +
+      'other keys; see the Redis guarantees. Watched keys are limited to 16 MiB per connection, ' +
       'including 128 bytes of overhead each.',
     isBarrier: true,
     handle: watch,
