@@ -174,7 +174,7 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     expect(store.tables!.indexBytes()).toBeLessThanOrEqual(tableIndexBytes);
   });
 
-  // docs/deployment.md sizes memory by these figures.
+  // docs/reference/deployment.md sizes memory by these figures.
   it.each([
     { valueBytes: 10_000, mibPerGib: 8 },
     { valueBytes: 1000, mibPerGib: 9 },
