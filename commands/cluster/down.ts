@@ -18,6 +18,11 @@ export default class ClusterDown extends ClusterCommand<typeof ClusterDown> {
 
   async run(): Promise<void> {
     const { down } = await import('../../src/launcher/operations.js');
-    await this.printView(await down(this.cluster, this.flags.wipe));
+    const view = await down(this.cluster, this.flags.wipe);
+    if (!this.flags.wipe) return this.printView(view);
+    // The usual table would point to a folder and logs that no longer exist.
+    await this.print(view, {
+      table: () => `deleted cluster '${view.name}', with its data and logs`,
+    });
   }
 }
