@@ -219,7 +219,7 @@ export function formatBenchReport(options: BenchOptions, report: BenchReport): s
   const { nodes, shards, votersPerShard, engines, sync } = configuration;
   const errors = Object.entries(result.errors).map(([code, count]) => `${code} ${count}`);
   const lines = [
-    `cluster  ${nodes} nodes, ${shards} shards of ${votersPerShard.join(' or ')} voters, engine ${engines.join(', ')}, sync ${sync ? 'on' : 'OFF'}`,
+    `cluster  ${nodes} ${nodes === 1 ? 'node' : 'nodes'}, ${shards} ${shards === 1 ? 'shard' : 'shards'} of ${votersPerShard.join(' or ')} voters, engine ${engines.join(', ')}, sync ${sync ? 'on' : 'OFF'}`,
     ...deviations.map((deviation) => `         not the default: ${deviation}`),
     loadLine(options),
     `result   ${result.perSecond} ops/s over ${result.elapsedMs / 1000} s, longest stall ` +
