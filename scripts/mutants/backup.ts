@@ -81,7 +81,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     name: 'archive: nodes drop changes before they are uploaded',
     edits: [
       {
-        file: 'src/tools/archive/archiver.ts',
+        file: 'src/tools/archive/change-reader.ts',
         find: 'newest.uploaded?.position ?? []',
         replace: 'position',
       },

@@ -1,93 +1,102 @@
 /**
- * Follows a cluster into an archive. One loop reads changes, takes marks and seals segments, and only
- * that loop changes which chains are open. Uploads, the full backup, the lease and maintenance run beside it.
+ * Continuous backup: follows a cluster's changes, and writes them to an archive.
+ *
+ * An archive holds *chains*. A chain is a full backup, followed by *segments*: files with the changes
+ * since then. A *point* is a state that can be restored from a chain. Each shard has its own log, so an
+ * arbitrary prefix of a chain may hold half of a transaction. The archiver therefore asks the cluster
+ * for *marks*. A mark is a consistent cut: a *position* (a revision for each bucket) that splits no
+ * transaction. For example, with two shards and a mark every 10 s:
+ *
+ * 1. At 12:00:00, the archiver opens a backup at revision 40 of shard A and 70 of shard B, or (40, 70).
+ *    That starts chain 3. The backup is copied in the background, and is the chain's first point.
+ * 2. Every 250 ms, it polls for change records, and adds them to the chain in memory.
+ * 3. At 12:00:05, it *seals* them into a segment. Segments wait in the *spool*, a local file, and are
+ *    uploaded in order.
+ * 4. At 12:00:10, the chain is at (44, 72), and the archiver takes a mark, which is at (45, 73).
+ * 5. It reads exactly up to (45, 73), adds the mark, and seals again. Once the destination has this
+ *    segment and the full backup, the state of 12:00:10 can be restored.
+ *
+ * One loop does all this, one thing at a time. If a poll could run during step 4, it might take the
+ * chain to (46, 72), and no prefix of the chain would then match the mark. Uploads, the copying of the
+ * full backup, the lease and maintenance run in the background.
+ *
+ * A chain ends when a newer one has its full backup, when it is damaged, or at a *gap*, where the next
+ * change cannot be had. `open-chains.ts` shows these states on a timeline. All durable state is at the
+ * destination, so a restarted archiver continues from the last uploaded segment.
  *
  * @see docs/internals/archive.md#the-archiver
  */
-import type { FeedVersion, Mark } from '../../api/archive.js';
+import type { Mark } from '../../api/archive.js';
 import type { OpenedBackup } from '../../api/backup.js';
 import { FULL_REPLY_BYTES } from '../../cluster/backup/archive-service.js';
 import { writeBackup } from '../../cluster/backup/backup-stream.js';
-import { readRecords } from '../../cluster/backup/change-record.js';
 import { Position } from '../../cluster/backup/position.js';
-import { Backoff } from '../../common/backoff.js';
 import { sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { type ChainOutline, feedOf, isReadable } from './chain-outline.js';
 import { ChainWriter } from './chain-writer.js';
+import { ChangeReader } from './change-reader.js';
 import { type ArchiverContext, CALL_TIMEOUT_MS, toCurable } from './context.js';
-import { type ArchiverEvent, FailureReporter } from './events.js';
+import type { ArchiverEvent } from './events.js';
+import { FullBackupSchedule } from './full-backup-schedule.js';
 import { Lease } from './lease.js';
 import { LocationClaim } from './location-claim.js';
 import { Maintenance } from './maintenance.js';
 import { Marks } from './marks.js';
+import { type OpenChain, OpenChains } from './open-chains.js';
 import { describePoint } from './point-id.js';
 import type { ChainState, Point, Segment } from './segment.js';
 import { Uploader } from './uploader.js';
 
-/** A chain that receives changes. */
-interface OpenChain {
-  readonly writer: ChainWriter;
-  /** The last version of the chain's own feed. The lease may have moved on to another feed. */
-  version: FeedVersion;
-  full: 'writing' | 'stored' | 'failed';
-  /** The state after its last uploaded segment. */
-  uploaded: ChainState | null;
-  /** The wall-clock offset at its full backup. With any other, the chain's age is unknown. */
-  readonly wallOffsetMs: number;
-}
+type Phase =
+  | { readonly kind: 'running' }
+  /** A full backup is canceled, and the last changes are uploaded until this monotonic time. */
+  | { readonly kind: 'stopping'; readonly giveUpAt: number };
 
 const POLL_MS = 250;
-/** Replicas apply an entry within about this time of their leader. */
+/** For waits that should be short. Replicas apply an entry within about this time of their leader. */
 const CATCH_UP_POLL_MS = 20;
+/** A segment is sealed once its changes have this size, before compression. */
 const FULL_SEGMENT_BYTES = 4 * 1024 * 1024;
-/** A flush is uploaded early, since an operator may soon look for it. */
+/** A flush (FLUSHDB or FLUSHALL) is uploaded early, since an operator may soon want to undo it. */
 const FLUSH_SEAL_MS = 500;
-/** How long to wait for a node that may have the next record. */
-const POSSIBLE_GAP_MS = 60_000;
-/** Grows with failures, until the largest record can cross a slow link. */
-const READ_TIMEOUT = new Backoff(CALL_TIMEOUT_MS, 60_000);
-/** Between unscheduled full backups, which would otherwise prolong the overload that causes gaps. */
-const FULL_BACKOFF = new Backoff(2000, 30 * 60_000);
-const FULL_BACKOFF_RESET_MS = 60 * 60_000;
+/** Why a chain belongs to another *feed*, which is the random name of one history of the cluster. */
 const OTHER_HISTORY = 'the cluster was recovered, rolled back, recreated or unfollowed';
 
 export class Archiver {
   readonly #context: ArchiverContext;
+  /** Keeps a second archiver away from this cluster. */
   readonly #lease: Lease;
+  /** Keeps the archiver of a copy of this cluster away from the archive. */
   readonly #location: LocationClaim;
-  readonly #maintenance: Maintenance;
+  readonly #chains: OpenChains;
   readonly #marks: Marks;
+  readonly #reader: ChangeReader;
+  readonly #fullSchedule: FullBackupSchedule;
   readonly #uploader: Uploader;
-  readonly #readFailures: FailureReporter;
-  /** Oldest first, and all at the same position. There are two during a scheduled full backup. */
-  #chains: OpenChain[] = [];
-  #nextChain = 1;
-  #lastPoint: Point | null = null;
-  #usersVersion: number | null = null;
-  #failedReads = 0;
-  #possibleGapSince: number | null = null;
+  /** Verifies and prunes what has been uploaded. */
+  readonly #maintenance: Maintenance;
+
+  #phase: Phase = { kind: 'running' };
+  /** Whether `#writeFull` is running. After a gap, it outlives its chain. */
+  #isWritingFull = false;
+  #nextChainNumber = 1;
+  /** When the last segment entered the spool, in monotonic time. */
   #sealedAt = 0;
-  /** Settles when the running full backup ends. */
-  #fullBackup: Promise<void> | null = null;
-  /** The recent full backups that failed or followed a gap. */
-  #setbacks = 0;
-  #fullEndedAt = -Infinity;
-  /** Set once a stop was requested: when to give up on the last changes. */
-  #stopBy: number | null = null;
 
   constructor(context: ArchiverContext) {
     this.#context = context;
     this.#lease = new Lease(context);
     this.#location = new LocationClaim(context, this.#lease);
-    this.#maintenance = new Maintenance(context, this.#lease, {
-      currentChain: () =>
-        this.#chains.findLast(({ full }) => full === 'stored')?.writer.identity.chain ?? null,
-      onDamage: (chain) => this.#abandon(chain),
-    });
+    this.#chains = new OpenChains(this.#lease);
     this.#marks = new Marks(context);
+    this.#reader = new ChangeReader(context, this.#lease, this.#marks);
+    this.#fullSchedule = new FullBackupSchedule(context);
     this.#uploader = new Uploader(context);
-    this.#readFailures = new FailureReporter(context, 'read changes');
+    this.#maintenance = new Maintenance(context, this.#lease, {
+      currentChain: () => this.#chains.current,
+      onDamage: (chain) => this.#onDamage(chain),
+    });
   }
 
   /**
@@ -101,7 +110,7 @@ export class Archiver {
   async run(signal: AbortSignal): Promise<Point | null> {
     const { clock, options } = this.#context;
     signal.addEventListener('abort', () => {
-      this.#stopBy = clock.monotonic() + options.timeoutMs;
+      this.#phase = { kind: 'stopping', giveUpAt: clock.monotonic() + options.timeoutMs };
     });
     await this.#uploader.checkSpool();
     const known = await this.#location.inspect();
@@ -113,9 +122,10 @@ export class Archiver {
       while (!signal.aborted) await this.#step();
       await this.#finish();
       await this.#location.signOff();
-      return this.#lastPoint;
+      return this.#chains.lastPoint;
     } finally {
-      this.#stopBy = clock.monotonic();
+      // Ends a full backup that is still running in the background.
+      this.#phase = { kind: 'stopping', giveUpAt: clock.monotonic() };
       this.#maintenance.stop();
       this.#location.release();
       await this.#uploader.close();
@@ -123,10 +133,16 @@ export class Archiver {
     }
   }
 
-  /** Continues the newest chain of this cluster's feed, even if another feed has newer ones. */
+  /**
+   * Reopens the newest chain of this cluster's feed that has a full backup, even if another feed has
+   * newer ones. If there is none, or it is damaged, no chain opens, and the loop starts a new one.
+   *
+   * @param outlines - The archive's chains, newest first.
+   */
   #resume(outlines: readonly ChainOutline[]): void {
     const { feed } = this.#lease.version;
     const stored = outlines.filter(({ files }) => files.fullBytes !== null);
+    // An unreadable chain does not tell its feed, so it may be ours.
     const own = stored.find((chain) => !isReadable(chain) || feedOf(chain) === feed);
     if (own === undefined) {
       if (stored[0]?.tail) this.#warnOfGap(stored[0].tail.header.state, OTHER_HISTORY);
@@ -143,141 +159,143 @@ export class Archiver {
     const chain: OpenChain = {
       writer,
       version,
-      full: 'stored',
+      status: 'restorable',
       uploaded: state,
       wallOffsetMs: (first ?? tail.header).state.wallOffsetMs,
     };
-    this.#chains = [chain];
-    this.#publish(chain);
+    this.#chains.open(chain);
+    this.#chains.advanceLastPoint(chain);
     this.#inform('resumed', `continuing after ${describePoint(state.lastPoint)}`);
   }
 
+  /** One turn of the loop. */
   async #step(): Promise<void> {
-    this.#closeSupersededChains();
-    // A fork shows only once this archiver has added to the archive.
+    this.#chains.closeFinished();
+    // Maintenance looks for a fork (see forks.ts), which shows only once this archiver has uploaded.
     if (this.#uploader.hasUploaded) this.#maintenance.startDueWork();
-    const hasChain = this.#chains.length > 0;
+    // Without a chain, a mark is only of use as the first step toward a full backup.
+    const hasChain = this.#chains.state !== 'none';
     if (!hasChain) this.#marks.expedite();
-    if (this.#marks.isDue && (hasChain || this.#mayStartChain())) {
-      // A full backup pauses writes for longer, so a mark first shows that it is likely to succeed.
-      const mark = await this.#marks.take();
-      const isFullDue = mark !== null && this.#isFullDue(mark) && this.#mayStartChain();
-      if (mark !== null) await this.#addMark(mark);
-      if (isFullDue) await this.#startChain();
-    }
+    if (this.#marks.isDue && (hasChain || this.#mayStartChain()))
+      await this.#markAndStartChainIfDue();
     const bytes = await this.#read(null);
     if (this.#marks.isDueForFlush) await this.#markBeforeFlush();
+    // After a large reply, more changes are probably waiting.
     if (bytes < FULL_REPLY_BYTES / 2)
       await this.#wait(this.#marks.expectsFlush ? CATCH_UP_POLL_MS : POLL_MS);
   }
 
   /**
-   * Takes a mark for a waiting flush. If only flushes have followed the last point, that point has all
-   * that this flush deletes, and the new mark is dropped. A burst of flushes thus shares one point.
-   * Only the mark can show this: a write that was acknowledged a moment ago may not have been read yet.
+   * Both a mark and the opening of a full backup may pause writes, but the backup for longer. So a new
+   * chain starts only right after a mark, whose success shows that the backup is likely to succeed too.
+   */
+  async #markAndStartChainIfDue(): Promise<void> {
+    const mark = await this.#marks.take();
+    if (mark === null) return;
+    // Decided first, because the mark's own segment would count as a backlog.
+    const startsChain =
+      this.#fullSchedule.isDue(this.#chains.newest, mark) && this.#mayStartChain();
+    await this.#addMark(mark);
+    if (startsChain) await this.#startChain();
+  }
+
+  /**
+   * Takes a mark for a flush that the cluster is holding back, so that the flush can be undone. A burst
+   * of flushes shares one point:
+   *
+   * 1. A client sends `FLUSHDB` for database 0. Its mark becomes the point c3p50.
+   * 2. The client sends `FLUSHDB` for database 1. Only a flush has followed c3p50, so that point has
+   *    all that this flush deletes, and the new mark is dropped.
+   * 3. The client sends `SET k 1` and `FLUSHALL`. The point c3p50 lacks `k`, so this mark is kept.
+   *
+   * The mark must be taken even in step 2. Until the archiver has read up to a new mark, it cannot
+   * tell step 2 from step 3, where the `SET` has been acknowledged but may not have been read yet.
    */
   async #markBeforeFlush(): Promise<void> {
     const mark = await this.#marks.takeForFlush();
     if (mark === null) return;
     await this.#readUpTo(mark);
-    if (this.#chains.some(({ writer }) => writer.cursor.hasWritesAfterPoint))
+    if (this.#chains.all.some(({ writer }) => writer.cursor.hasWritesAfterPoint))
       await this.#addMark(mark);
   }
 
-  /** Takes a last mark, and waits for the uploads. */
+  /** Takes a last mark, or else polls once more, and waits for the uploads. */
   async #finish(): Promise<void> {
-    const mark = this.#chains.length > 0 ? await this.#marks.take() : null;
+    const mark = this.#chains.state === 'none' ? null : await this.#marks.take();
     if (mark !== null) await this.#addMark(mark);
     else await this.#read(null);
     await this.#seal();
-    while (this.#uploader.backlog > 0 || this.#fullBackup !== null)
-      await this.#wait(CATCH_UP_POLL_MS);
+    while (this.#uploader.backlog > 0 || this.#isWritingFull) await this.#wait(CATCH_UP_POLL_MS);
   }
 
-  /** Every wait of the loop goes through here, so that a failure beside it ends the loop. */
+  /** Every wait of the loop goes through here, so that a failure in the background ends the loop. */
   async #wait(ms: number): Promise<void> {
     await sleep(this.#context.clock, ms);
-    this.#checkRunning();
+    this.#throwIfMustExit();
   }
 
-  #checkRunning(): void {
+  /** Throws if the lease or the uploader has failed for good, or a stop has run out of time. */
+  #throwIfMustExit(): void {
     const failure = this.#lease.failure ?? this.#uploader.failure;
     if (failure !== null) throw failure;
-    if (this.#context.clock.monotonic() < (this.#stopBy ?? Infinity)) return;
-    const last = this.#lastPoint
-      ? `the last point is ${describePoint(this.#lastPoint)}`
-      : 'there is no point';
+    const phase = this.#phase;
+    if (phase.kind === 'running' || this.#context.clock.monotonic() < phase.giveUpAt) return;
+    const { lastPoint } = this.#chains;
+    const last = lastPoint ? `the last point is ${describePoint(lastPoint)}` : 'there is no point';
     throw new RkvError('TIMEOUT', `stopped before the last changes were archived; ${last}`);
   }
 
-  /** Polls once, adds the records to the open chains, and returns their size in bytes. */
+  /**
+   * Polls once for the open chains, and ends them if they cannot continue.
+   *
+   * @param until - No record beyond this position is read.
+   * @returns The size of the new records, in bytes.
+   */
   async #read(until: Position | null): Promise<number> {
-    this.#checkRunning();
-    const newest = this.#chains.at(-1);
+    this.#throwIfMustExit();
+    const { newest } = this.#chains;
     if (newest === undefined) return 0;
-    const { version } = this.#lease;
-    if (version.feed !== newest.version.feed) {
-      await this.#endChains(OTHER_HISTORY);
+    if (!this.#isOfCurrentFeed(newest)) {
+      await this.#endChainsAtGap(OTHER_HISTORY);
       return 0;
     }
-    for (const chain of this.#chains) chain.version = version;
-    const { position, clusterTime } = newest.writer.cursor.state;
-    const request = {
-      version,
-      after: position,
-      afterTime: clusterTime,
-      until: until?.toRanges() ?? [],
-      // The newest chain's segments are uploaded last, so a restart can continue either chain from here.
-      archived: newest.uploaded?.position ?? [],
-    };
-    const timeoutMs = READ_TIMEOUT.delayMs(this.#failedReads);
-    const reply = await this.#context.admin.archive.read(request, timeoutMs).catch(toCurable);
-    if (reply instanceof RkvError) {
-      if (reply.code === 'TIMEOUT') this.#failedReads++;
-      this.#possibleGapSince = null;
-      this.#readFailures.onFailure(reply.message);
-      await this.#sealIfDue();
-      return 0;
-    }
-    this.#failedReads = 0;
-    this.#readFailures.onSuccess();
-    for (const record of readRecords(reply.records))
-      for (const { writer } of this.#chains) writer.addRecord(record);
-    if (reply.usersVersion !== (this.#usersVersion ?? reply.usersVersion)) this.#marks.expedite();
-    this.#usersVersion = reply.usersVersion;
-    this.#marks.isFlushWaiting = reply.isFlushWaiting;
-    const now = this.#context.clock.monotonic();
-    // Without the lease, a successor may have archived the changes, or their nodes may be down.
-    const gap = this.#lease.isHeld ? reply.gap : 'none';
-    this.#possibleGapSince = gap === 'none' ? null : (this.#possibleGapSince ?? now);
-    if (gap === 'certain' || now - (this.#possibleGapSince ?? now) > POSSIBLE_GAP_MS)
-      await this.#endChains('no node has the next changes any more');
+    const { bytes, isGap } = await this.#reader.poll(this.#chains.all, until);
+    if (isGap) await this.#endChainsAtGap('no node has the next changes any more');
     await this.#sealIfDue();
-    return reply.records.length;
+    return bytes;
+  }
+
+  /** The same revision can mean different data in two feeds, so a chain never leaves its own. */
+  #isOfCurrentFeed(chain: OpenChain): boolean {
+    return chain.version.feed === this.#lease.version.feed;
   }
 
   /** Reads exactly up to the mark, and adds it to the chains that are still open then. */
   async #addMark(mark: Mark): Promise<void> {
     await this.#readUpTo(mark);
-    for (const { writer } of this.#chains) writer.addMark(mark.manifest);
+    for (const { writer } of this.#chains.all) writer.addMark(mark.manifest);
     await this.#seal();
   }
 
+  /** Returns once the open chains are exactly at the mark's position, or a gap has ended them. */
   async #readUpTo({ position }: Mark): Promise<void> {
     const target = new Position(position);
-    for (let [chain] = this.#chains; chain !== undefined; [chain] = this.#chains) {
+    for (let chain = this.#chains.oldest; chain !== undefined; chain = this.#chains.oldest) {
       const current = chain.writer.cursor.position;
+      // The mark was taken after our last poll. If it is at revision 38 and we have read up to 40,
+      // the cluster has lost changes that the chain has.
       if (!target.hasReached(current))
-        return this.#endChains('the cluster went back to an earlier state');
-      if (current.hasReached(target) && chain.version.feed === this.#lease.version.feed) break;
+        return this.#endChainsAtGap('the cluster went back to an earlier state');
+      // In another feed, equal positions prove nothing, and `#read` ends the chains.
+      if (current.hasReached(target) && this.#isOfCurrentFeed(chain)) break;
       if ((await this.#read(target)) === 0)
-        await this.#wait(this.#possibleGapSince === null ? CATCH_UP_POLL_MS : POLL_MS);
+        await this.#wait(this.#reader.suspectsGap ? POLL_MS : CATCH_UP_POLL_MS);
     }
   }
 
   async #sealIfDue(): Promise<void> {
     const { clock, options } = this.#context;
-    const [chain] = this.#chains;
+    const chain = this.#chains.oldest;
     if (chain === undefined) return;
     const { unsealedBytes, hasUnsealedFlush } = chain.writer;
     const maxAgeMs = hasUnsealedFlush ? FLUSH_SEAL_MS : options.intervalMs / 2;
@@ -285,36 +303,31 @@ export class Archiver {
       await this.#seal();
   }
 
+  /** Seals the older chain first. `ChangeReader.poll` relies on that order of the uploads. */
   async #seal(): Promise<void> {
-    for (const chain of this.#chains)
+    for (const chain of this.#chains.all)
       if (chain.writer.unsealedBytes > 0) await this.#sealChain(chain);
   }
 
-  /** Waits while the spool is full, which leaves further changes in the nodes' buffers. */
+  /** Waits while the spool is full. That is back-pressure: further changes stay in the nodes' buffers. */
   async #sealChain(chain: OpenChain): Promise<void> {
     const { intervalMs } = this.#context.options;
     const { bytes } = await chain.writer.seal(chain.version, intervalMs, this.#location.uptimeMs);
     const onUploaded = ({ state }: Segment['header']): void => {
       chain.uploaded = state;
-      this.#publish(chain);
+      this.#chains.advanceLastPoint(chain);
     };
     while (!(await this.#uploader.offer(bytes, onUploaded))) await this.#wait(POLL_MS);
     this.#sealedAt = this.#context.clock.monotonic();
   }
 
-  /** A point counts only once the destination has everything before it. */
-  #publish({ full, uploaded }: OpenChain): void {
-    if (full !== 'stored' || uploaded === null) return;
-    if (uploaded.lastPoint.chain < (this.#lastPoint?.chain ?? 0)) return;
-    this.#lastPoint = uploaded.lastPoint;
-    this.#lease.lastPointAt = uploaded.lastPoint.time;
-  }
-
-  async #endChains(reason: string): Promise<void> {
+  /** Saves what has been read, and closes all chains. The loop then starts a new one. */
+  async #endChainsAtGap(reason: string): Promise<void> {
     await this.#seal();
-    const [oldest] = this.#chains.splice(0);
-    this.#possibleGapSince = null;
-    this.#countSetback();
+    const { oldest } = this.#chains;
+    this.#chains.closeAll();
+    this.#reader.forgetPossibleGap();
+    this.#fullSchedule.countSetback();
     if (oldest !== undefined) this.#warnOfGap(oldest.writer.cursor.state, reason);
   }
 
@@ -323,114 +336,114 @@ export class Archiver {
     this.#warn('gap', `the archive has a gap after ${last}: ${reason}; starting a new chain`);
   }
 
-  /** Stops adding to a damaged chain, if it is open. Its last point no longer counts as restorable. */
-  #abandon(damaged: number): void {
-    const chain = this.#chains.find(({ writer }) => writer.identity.chain === damaged);
-    if (chain === undefined) return;
-    chain.full = 'failed';
-    this.#countSetback();
-    if (this.#lastPoint?.chain === damaged) {
-      this.#lastPoint = null;
-      this.#lease.lastPointAt = chain.writer.identity.startedAt;
-    }
-    this.#warn('gap', `chain ${damaged} is damaged; starting a new chain`);
+  /** Maintenance reports damage in any chain, but only an open one has to be replaced. */
+  #onDamage(chain: number): void {
+    if (!this.#chains.abandon(chain)) return;
+    this.#fullSchedule.countSetback();
+    this.#warn('gap', `chain ${chain} is damaged; starting a new chain`);
   }
 
-  /** The newer chain has all that the older one has not sealed yet. */
-  #closeSupersededChains(): void {
-    this.#chains = this.#chains.filter(({ full }) => full !== 'failed');
-    if (this.#chains[1]?.full === 'stored') this.#chains.shift();
-  }
-
-  #countSetback(): void {
-    const isRecent = this.#context.clock.monotonic() - this.#fullEndedAt < FULL_BACKOFF_RESET_MS;
-    this.#setbacks = isRecent ? this.#setbacks + 1 : 1;
-  }
-
-  /** A backlog means that the destination is failing or slow. One segment is usually in flight. */
   #mayStartChain(): boolean {
-    const delayMs = this.#setbacks === 0 ? 0 : FULL_BACKOFF.delayMs(this.#setbacks - 1);
-    const hasRested = this.#context.clock.monotonic() >= this.#fullEndedAt + delayMs;
-    const maxBacklog = this.#chains.length > 0 ? 1 : 0;
+    const { state } = this.#chains;
+    // A backlog means that the destination is failing or slow, so a full backup would fare no better.
+    // While a chain is open, though, one segment is usually in flight.
+    const maxBacklog = state === 'none' ? 0 : 1;
     return (
-      hasRested &&
+      state !== 'overlap' &&
+      !this.#isWritingFull &&
+      this.#fullSchedule.hasRested &&
       this.#lease.isHeld &&
-      this.#fullBackup === null &&
-      this.#chains.length < 2 &&
       this.#uploader.backlog <= maxBacklog
     );
   }
 
-  /** After a jump of the wall clocks, a new chain keeps the times of most chains ascending. */
-  #isFullDue({ manifest: { createdAt, wallOffsetMs } }: Mark): boolean {
-    const chain = this.#chains.at(-1);
-    if (chain === undefined || chain.wallOffsetMs !== wallOffsetMs) return true;
-    return createdAt - chain.writer.identity.startedAt >= this.#context.options.fullEveryMs;
-  }
-
+  /**
+   * Opens a new chain, and starts to copy its full backup. Suppose that chain 3 is open, at revision 90:
+   *
+   * 1. Choose the number 4, from a new listing. During a fork, another archiver takes numbers too.
+   * 2. Open a backup, which is a snapshot on the nodes. Say that it is at revision 95.
+   * 3. Renew the lease, which proves that the backup is of this archive's cluster, and not of another
+   *    that has taken over its addresses.
+   * 4. Read chain 3 up to 95, using the backup as a mark. One poll can now serve both chains.
+   * 5. Seal chain 4's first segment, which only records that position, and open the chain.
+   * 6. Copy the backup in the background, while the loop adds revision 96 and later to both chains.
+   *
+   * If one of the first three steps fails, chain 3 simply continues, and the loop tries again later.
+   */
   async #startChain(): Promise<void> {
     const { admin, archive, options } = this.#context;
-    // During a fork, the other archiver takes numbers too.
     const numbers = await archive.chainNumbers().catch(toRkvError);
     if (numbers instanceof RkvError) return this.#onFullFailed(numbers);
-    this.#nextChain = Math.max(this.#nextChain, (numbers.at(-1) ?? 0) + 1);
+    this.#nextChainNumber = Math.max(this.#nextChainNumber, (numbers.at(-1) ?? 0) + 1);
+
     const { version } = this.#lease;
-    // An open chain reads nothing during this call, so it gets a short timeout at first.
-    const isFirstTry = this.#chains.length > 0 && this.#setbacks === 0;
+    // An open chain gets no changes during this call, so the first try has a short timeout.
+    const isFirstTry = this.#chains.state !== 'none' && !this.#fullSchedule.hasSetbacks;
     const opened = await admin.archive
       .openBackup(isFirstTry ? CALL_TIMEOUT_MS : options.timeoutMs)
       .catch(toCurable);
     if (opened instanceof RkvError) return this.#onFullFailed(opened);
-    const unconfirmed = await this.#lease.confirm().catch(toCurable);
-    // The nodes close the backup once it has gone unread for a minute.
-    if (unconfirmed !== undefined) return this.#onFullFailed(unconfirmed);
+
+    const leaseError = await this.#lease.confirm().catch(toCurable);
+    // The backup needs no release: the nodes close it once it has gone unread for a minute.
+    if (leaseError !== undefined) return this.#onFullFailed(leaseError);
+
     await this.#addMark(opened);
-    const writer = ChainWriter.start(archive.identity.clusterId, this.#nextChain++, opened);
+
+    const writer = ChainWriter.start(archive.identity.clusterId, this.#nextChainNumber++, opened);
     const { keys, wallOffsetMs } = opened.manifest;
-    const chain: OpenChain = { writer, version, full: 'writing', uploaded: null, wallOffsetMs };
+    const chain: OpenChain = {
+      writer,
+      version,
+      status: 'awaiting-full',
+      uploaded: null,
+      wallOffsetMs,
+    };
     await this.#sealChain(chain);
-    this.#chains.push(chain);
+    this.#chains.open(chain);
     this.#inform(
       'chain-started',
       `starting chain ${writer.identity.chain} with a full backup of ${keys} keys`,
     );
-    this.#fullBackup = this.#writeFull(chain, opened).finally(() => {
-      this.#fullBackup = null;
+
+    this.#isWritingFull = true;
+    void this.#writeFull(chain, opened).finally(() => {
+      this.#isWritingFull = false;
     });
   }
 
+  /** Copies the backup to the destination, which leaves the chain `restorable` or `abandoned`. */
   async #writeFull(chain: OpenChain, opened: OpenedBackup): Promise<void> {
     const { admin, archive, clock, options } = this.#context;
     const { chain: number, startedAt: time } = chain.writer.identity;
     const source = { ...admin.backup, open: async () => opened };
     try {
+      // The first segment goes first, since a restore ignores a chain that has no segment.
       while (chain.uploaded === null) await this.#wait(CATCH_UP_POLL_MS);
       await archive.writeFull(number, (write) => {
         const writeUnlessStopping = async (bytes: Buffer): Promise<void> => {
-          if (this.#stopBy !== null) throw new RkvError('CANCELLED', 'the archiver is stopping');
+          if (this.#phase.kind === 'stopping')
+            throw new RkvError('CANCELLED', 'the archiver is stopping');
           await write(bytes);
         };
         return writeBackup(source, clock, writeUnlessStopping, options);
       });
     } catch (thrown) {
-      chain.full = 'failed';
+      chain.status = 'abandoned';
       await admin.backup.release(opened.manifest.id).catch(() => undefined);
       return this.#onFullFailed(toRkvError(thrown));
     }
-    // Succeeding an unbroken chain shows that the trouble is over.
-    if (this.#chains[1] === chain) this.#setbacks = 0;
-    chain.full = 'stored';
-    this.#fullEndedAt = clock.monotonic();
+    chain.status = 'restorable';
+    this.#fullSchedule.onStored(this.#chains.isSuccessor(chain));
     this.#maintenance.surveySoon();
-    this.#publish(chain);
+    this.#chains.advanceLastPoint(chain);
     const first = describePoint({ chain: number, index: 0, time });
     this.#inform('full-backup', `the full backup is stored; following changes from ${first}`);
     await admin.backup.record().catch(() => undefined);
   }
 
   #onFullFailed({ message }: RkvError): void {
-    this.#countSetback();
-    this.#fullEndedAt = this.#context.clock.monotonic();
+    this.#fullSchedule.onFailed();
     this.#warn('failing', `the full backup did not finish: ${message}`);
   }
 

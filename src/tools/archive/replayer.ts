@@ -22,7 +22,7 @@ import { type NodeState, openNodeState } from '../../storage/store/node-state.js
 import type { NodeStateHooks } from '../../storage/store/types.js';
 import { countCells } from '../../storage/tree/cells.js';
 import { appendEdit } from '../../storage/tree/tree.js';
-import type { ReplayItem } from './find-point.js';
+import type { ReplayItem } from './point-changes.js';
 import type { Point, StoredMark } from './segment.js';
 
 /** Flushes and garbage collection get a turn after about this many writes and edits. */

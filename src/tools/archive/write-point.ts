@@ -8,7 +8,7 @@ import { hasRestoreCheckpoint, readChunks } from '../backup/backup.js';
 import type { Totals } from '../migrate/records.js';
 import type { Archive } from './archive.js';
 import type { FoundPoint } from './chain-search.js';
-import { readChanges } from './find-point.js';
+import { readChanges } from './point-changes.js';
 import { Replayer } from './replayer.js';
 import { withScratchStore } from './scratch.js';
 

@@ -10,7 +10,7 @@ import { keyBucket } from '../../../src/shard/slot.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { newTreeId } from '../../../src/storage/store/encoding/keys.js';
-import type { ReplayItem } from '../../../src/tools/archive/find-point.js';
+import type { ReplayItem } from '../../../src/tools/archive/point-changes.js';
 import { Replayer } from '../../../src/tools/archive/replayer.js';
 
 const MARK = {
