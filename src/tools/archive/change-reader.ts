@@ -2,8 +2,8 @@
  * Polls the cluster for change records, adds them to the open chains, and decides when there is a gap.
  *
  * The nodes keep recent records in bounded buffers in memory. If the next record is in none of them, the
- * open chains can never continue. The cluster reports that gap as `certain` if all nodes have answered,
- * and as `possible` if one may yet supply the record. A gap costs a full backup, so the reader is patient:
+ * open chains can never continue. The cluster reports that gap as `possible` while some node may yet
+ * supply the record, and otherwise as `certain`. A gap costs a full backup, so the reader is patient:
  *
  * 1. At 12:00:00, chain 3 needs revision 41 of a shard. Nodes A and B have dropped that record, and
  *    node C does not answer. The gap is possible.
