@@ -60,7 +60,10 @@ const CATCH_UP_POLL_MS = 20;
 const FULL_SEGMENT_BYTES = 4 * 1024 * 1024;
 /** A flush (FLUSHDB or FLUSHALL) is uploaded early, since an operator may soon want to undo it. */
 const FLUSH_SEAL_MS = 500;
-/** Why a chain belongs to another *feed*, which is the random name of one history of the cluster. */
+/**
+ * Why a chain belongs to another *feed*, which is the random name of one history of the cluster.
+ * "Unfollowed" means that an operator has ended the feed with `rkv backup unfollow`.
+ */
 const OTHER_HISTORY = 'the cluster was recovered, rolled back, recreated or unfollowed';
 
 export class Archiver {
@@ -171,7 +174,8 @@ export class Archiver {
   /** One turn of the loop. */
   async #step(): Promise<void> {
     this.#chains.closeFinished();
-    // Maintenance looks for a fork (see forks.ts), which shows only once this archiver has uploaded.
+    // Maintenance looks for a fork, in which two feeds overlap in time (see forks.ts). After a restart,
+    // this archiver's feed overlaps a rival's only once it has uploaded a new segment.
     if (this.#uploader.hasUploaded) this.#maintenance.startDueWork();
     // Without a chain, a mark is only of use as the first step toward a full backup.
     const hasChain = this.#chains.state !== 'none';

@@ -62,8 +62,8 @@ async function findById(archive: Archive, id: PointId): Promise<FoundPoint> {
  * to offer c3p2 in the error's hint.
  *
  * @returns The point, with the number of segments that a restore must read.
- * @throws {RkvError} `NOT_FOUND` if the archive has no point yet, none with this ID, or none shortly
- *   before this time.
+ * @throws {RkvError} `NOT_FOUND` if the archive has no point yet, none with this ID, or none for
+ *   this time. See `find-by-time.ts` for how far back a point may lie.
  * @throws {RkvError} `CORRUPT` if a file that the point needs is missing or damaged.
  * @throws {RkvError} `CONFLICT`, with the candidates, if the target is ambiguous: two copies of the
  *   cluster have written to the archive (see `forks.ts`), or the clocks showed this time twice.

@@ -51,7 +51,7 @@ export class FullBackupSchedule {
     return createdAt - newest.writer.identity.startedAt >= this.#context.options.fullEveryMs;
   }
 
-  /** Call after a gap or damage. */
+  /** Lengthens the backoff between full backups. Call after a gap or damage. */
   countSetback(): void {
     const isRecent = this.#context.clock.monotonic() - this.#lastEndedAt < FORGET_SETBACKS_MS;
     this.#setbacks = isRecent ? this.#setbacks + 1 : 1;
