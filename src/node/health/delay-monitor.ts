@@ -1,6 +1,26 @@
 /**
- * Measures this node's delays once a second, and fetches those of its peers, which also times the
- * links to them. Sets `NodeHealth.slowness` to the verdict of the `SlownessDetector`.
+ * Finds out whether this node is much slower than its peers, and sets `NodeHealth.slowness`. A slow
+ * node hands its leaderships to other nodes. Raft would not do that: it replaces only a silent leader.
+ *
+ * Each node judges only itself. Once a second, it does the following:
+ *
+ * 1. It measures its delays: WAL syncs, store reads and waits for a core (`ResourceSampler`), and
+ *    the network (`LinkMeter`).
+ * 2. It lets the `SlownessDetector` compare them with the delays that its peers last reported.
+ * 3. It polls the peers for their current delays. These calls are also the round trips that the
+ *    `LinkMeter` times.
+ *
+ * An idle node has nothing to measure, so a poll can ask it for a probe: a sync or a read whose only
+ * purpose is to be timed. For example, nodes 1, 2 and 3 all sync in 2 ms, until node 1's disk degrades:
+ *
+ * 1. A sync on node 1 takes 100 ms. Node 1 probes its disk from now on, and asks its peers to do so.
+ * 2. After three such seconds, the median of node 1's last five samples is 100 ms.
+ * 3. Nodes 2 and 3 still report 2 ms. When that has lasted for four seconds, node 1 declares itself
+ *    slow. If the three shared a degraded storage network, all would report 100 ms, and none would be slow.
+ * 4. The disk recovers. Node 1's probes show that even if no client writes, and after ten seconds of
+ *    normal delays it is healthy again.
+ *
+ * @see docs/adr/0052-slow-nodes.md
  */
 
 import { LARGE_TRANSFER_BYTES } from '../../api/limits.js';
@@ -9,9 +29,10 @@ import type { Messenger, RemoteCall } from '../../cluster/peers/messenger.js';
 import { type PeriodicTask, repeat } from '../../common/clock.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import { META_GROUP, type NodeId } from '../../shard/ids.js';
-import type { ReadProbe } from '../../storage/store/read/read-probe.js';
 import type { NodeContext } from '../context.js';
 import type { LocalState } from '../startup/local-state.js';
+import { LinkMeter } from './link-meter.js';
+import { ResourceSampler } from './resource-sampler.js';
 import {
   type Delays,
   hasSuspectReads,
@@ -21,96 +42,42 @@ import {
 } from './slowness.js';
 
 const INTERVAL_MS = 1_000;
-/** The verdict uses the median of this many samples, which ignores a single stall. */
-const WINDOW_SAMPLES = 5;
 
-/** The latest samples of one measurement. */
-class SlidingWindow {
-  readonly samples: number[] = [];
-
-  add(sample: number): void {
-    if (this.samples.push(sample) > WINDOW_SAMPLES) this.samples.shift();
-  }
-
-  get latest(): number {
-    return this.samples.at(-1) ?? 0;
-  }
-
-  get median(): number {
-    return lowerMedian(this.samples);
-  }
-}
-
-/** What a node asks its peers to measure, because they may be idle. */
+/** The request of a poll: the probes that the peer should start. A later poll fetches the results. */
 interface Probes {
   readonly probeDisk: boolean;
   readonly probeReads?: boolean;
 }
 
-/** The answer to `delays`. */
+/** The answer to a poll. */
 interface Report extends Delays {
+  /** How often, and for how long, the peer was recently cut off. See `LinkOutages`. */
   readonly outages?: { readonly count: number; readonly totalMs: number };
 }
 
-interface Peer {
-  readonly delays: Report;
-  readonly roundTripsMs: SlidingWindow;
-  /** The shortest round trip since this node started. It counts as distance, not as delay. */
-  readonly bestRoundTripMs: number;
-}
-
-/** Uses the fastest recent round trip, because the others may have queued behind this node's own traffic. */
-const linkDelayMs = ({ roundTripsMs, bestRoundTripMs }: Peer): number =>
-  Math.min(...roundTripsMs.samples) - bestRoundTripMs;
-
-/** All times are cumulative milliseconds. */
-function readCounters({ clock, environment, metrics }: NodeContext, { storage }: LocalState) {
-  const reads = storage.state.tables?.reads.latency.pool;
-  return {
-    at: clock.monotonic(),
-    uploadedBytes: Object.values(metrics.api).reduce(
-      (sum, api) => sum + api.connections.uploadedBytes,
-      0,
-    ),
-    syncs: metrics.walSync.count,
-    syncMs: metrics.walSync.sumMs,
-    reads: reads?.count ?? 0,
-    readMs: reads?.sumMs ?? 0,
-    readOperations: storage.state.tables?.reads.operations ?? 0,
-    thread: environment.mainThreadTime(),
-    process: environment.processCpu(),
-    activeMs: environment.eventLoopActiveMs?.() ?? 0,
-  };
-}
+const totalUploadedBytes = ({ metrics }: NodeContext): number =>
+  Object.values(metrics.api).reduce((sum, api) => sum + api.connections.uploadedBytes, 0);
 
 export class DelayMonitor {
   readonly #context: NodeContext;
   readonly #raftStore: RaftStore;
-  readonly #local: LocalState;
-  readonly #fetchDelays: RemoteCall<Probes, Report>;
+  readonly #fetchReport: RemoteCall<Probes, Report>;
+  readonly #resources: ResourceSampler;
+  readonly #link = new LinkMeter();
   readonly #detector = new SlownessDetector();
-  readonly #peers = new Map<NodeId, Peer>();
-  readonly #syncMs = new SlidingWindow();
-  readonly #cpuWaitMs = new SlidingWindow();
-  readonly #idleShare = new SlidingWindow();
-  readonly #usedCores = new SlidingWindow();
-  readonly #readsPerSecond = new SlidingWindow();
-  readonly #readMs = new SlidingWindow();
-  readonly #readIops = new SlidingWindow();
-  readonly #longestReadMs = new SlidingWindow();
-  readonly #readProbe: ReadProbe;
-  #counters: ReturnType<typeof readCounters>;
-  #linkDelayMs = 0;
+  /** Each peer's last answer. It is kept while the peer is unreachable. */
+  readonly #reports = new Map<NodeId, Report>();
+  /** `totalUploadedBytes` at the previous check. */
+  #uploadedBytes: number;
 
   constructor(context: NodeContext, raftStore: RaftStore, local: LocalState, messenger: Messenger) {
     this.#context = context;
     this.#raftStore = raftStore;
-    this.#local = local;
-    this.#readProbe = local.storage.state.createReadProbe(context.clock);
-    this.#counters = readCounters(context, local);
-    this.#fetchDelays = messenger.define('delays', 'json', ({ probeDisk, probeReads }) => {
+    this.#resources = new ResourceSampler(context, local.storage);
+    this.#uploadedBytes = totalUploadedBytes(context);
+    this.#fetchReport = messenger.define('delays', 'json', ({ probeDisk, probeReads }) => {
       if (probeDisk) this.#probeDisk();
-      if (probeReads) this.#probeReads();
+      if (probeReads) this.#resources.probeReads();
       const { count, totalMs } = raftStore.heartbeats.outages;
       return { ...this.#delays, outages: { count, totalMs } };
     });
@@ -126,57 +93,102 @@ export class DelayMonitor {
 
   get #delays(): Delays {
     return {
-      disk: this.#syncMs.median,
-      reads: this.#longestReadMs.median,
-      link: this.#linkDelayMs,
-      cpu: this.#cpuWaitMs.median,
-      cores: this.#counters.process.cores,
+      disk: this.#resources.median('syncMs'),
+      reads: this.#resources.median('longestReadMs'),
+      link: this.#link.delayMs,
+      cpu: this.#resources.median('cpuWaitMs'),
+      cores: this.#resources.cores,
     };
   }
 
   #check(): void {
     const { health, heartbeats } = this.#raftStore;
     const voters = this.#otherVoters().filter((node) => heartbeats.isAlive(node));
-    this.#sample(voters.flatMap((node) => this.#peers.get(node) ?? []));
+    this.#measure(voters);
+
+    // Handing over helps only if a node that could take over is faster, so only those are compared.
     const successors = voters
       .filter((node) => heartbeats.acceptsLeadership(node))
-      .flatMap((node) => this.#peers.get(node)?.delays ?? []);
-    const usage = {
-      idleShare: this.#idleShare.median,
-      usedCores: this.#usedCores.median,
-      reads: { perSecond: this.#readsPerSecond.median, meanMs: this.#readMs.median },
-      readIops: this.#readIops.median,
-    };
-    const slowness = this.#detector.update(this.#delays, usage, successors, this.#counters.at);
+      .flatMap((node) => this.#reports.get(node) ?? []);
+    const { usage, sampledAt } = this.#resources;
+    const slowness = this.#detector.update(this.#delays, usage, successors, sampledAt);
     health.setSlowness(this.#checkFlapping() ?? slowness);
-    // An idle node repeats its last sync time. After a long sync, this node and its peers measure again.
-    const probeDisk = isSuspectSync(this.#syncMs.latest, successors);
-    if (probeDisk) this.#probeDisk();
-    // A slow node gets no more reads, so only probes can show whether it has recovered.
-    if (health.slowness?.cause === 'reads') this.#probeReads();
-    // The latest sample gives the peers time to fill their windows before the verdict.
-    const probeReads = hasSuspectReads(
-      Math.max(this.#longestReadMs.latest, this.#longestReadMs.median),
-      usage,
-    );
-    for (const node of voters) void this.#poll(node, { probeDisk, probeReads });
+
+    const probes = this.#chooseProbes(successors);
+    if (probes.probeDisk) this.#probeDisk();
+    // Reads avoid a slow node, so only probes can show whether its reads have recovered.
+    if (health.slowness?.cause === 'reads') this.#resources.probeReads();
+    for (const node of voters) void this.#poll(node, probes);
   }
 
-  /** Uses the last reports of unreachable peers too, so that the verdict lasts through an outage. */
+  #measure(voters: readonly NodeId[]): void {
+    this.#resources.sample();
+    const uploadedBytes = totalUploadedBytes(this.#context);
+    const hasUploads = uploadedBytes - this.#uploadedBytes >= LARGE_TRANSFER_BYTES;
+    this.#uploadedBytes = uploadedBytes;
+    const hasOwnTraffic = hasUploads || this.#raftStore.hasBulkTransfer;
+    this.#link.update(voters, this.#excusesLinkDelay(hasOwnTraffic));
+  }
+
+  /**
+   * Whether to disregard a long round trip because this node is moving a lot of data.
+   *
+   * Suppose that node 1 sends a snapshot, and its polls wait behind it for 300 ms. That must not make
+   * node 1 slow, since the next leader would have to send the same data and would become slow in turn.
+   * But if node 1's link was found slow before the snapshot began, the delay still counts. Otherwise
+   * each large transfer would look like a recovery.
+   */
+  #excusesLinkDelay(hasOwnTraffic: boolean): boolean {
+    return hasOwnTraffic && this.#raftStore.health.slowness?.cause !== 'link';
+  }
+
+  /**
+   * Asks for probes after a single long sync or read, without waiting for the median to rise. The
+   * peers' medians need several seconds to follow, and must have done so before this node's verdict.
+   */
+  #chooseProbes(successors: readonly Delays[]): Probes {
+    const resources = this.#resources;
+    const readMs = Math.max(resources.latest('longestReadMs'), resources.median('longestReadMs'));
+    return {
+      probeDisk: isSuspectSync(resources.latest('syncMs'), successors),
+      probeReads: hasSuspectReads(readMs, resources.usage),
+    };
+  }
+
+  #probeDisk(): void {
+    if (!this.#raftStore.health.diskSpaceLow) this.#resources.probeDisk();
+  }
+
+  async #poll(node: NodeId, probes: Probes): Promise<void> {
+    const { clock } = this.#context;
+    const sentAt = clock.monotonic();
+    const hadOwnTraffic = this.#raftStore.hasBulkTransfer;
+    const report = await this.#fetchReport(node, probes);
+    if (report === undefined) return;
+    this.#link.record(node, clock.monotonic() - sentAt, this.#excusesLinkDelay(hadOwnTraffic));
+    this.#reports.set(node, report);
+  }
+
+  /**
+   * A link that keeps going down and up may be fast in between, so no delay reveals it. This node also
+   * counts as slow if it has been cut off more often than its peers.
+   *
+   * The reports of unreachable peers count here. During an outage all peers are unreachable, and the
+   * verdict would otherwise be withdrawn each time.
+   */
   #checkFlapping(): Slowness | null {
     const { outages } = this.#raftStore.heartbeats;
-    const peers = this.#otherVoters().flatMap(
-      (node) => this.#peers.get(node)?.delays.outages ?? [],
-    );
+    const peers = this.#otherVoters().flatMap((node) => this.#reports.get(node)?.outages ?? []);
     const peerCount = lowerMedian(peers.map(({ count }) => count));
-    if (peers.length === 0 || !outages.isFlapping(this.#counters.at, peerCount)) return null;
+    if (peers.length === 0 || !outages.isFlapping(this.#resources.sampledAt, peerCount))
+      return null;
     const peerDelayMs = lowerMedian(peers.map(({ totalMs }) => totalMs));
     return { cause: 'flapping', delayMs: outages.totalMs, peerDelayMs };
   }
 
   /**
-   * The other voters of this node's shards, which have the same writes to sync. A node without shards
-   * uses those of the metadata group.
+   * The peers to compare with: the other voters of this node's shards, which have the same writes to
+   * sync. A node without shards uses those of the metadata group.
    */
   #otherVoters(): NodeId[] {
     const replicas = [...this.#raftStore.replicas.values()];
@@ -185,76 +197,5 @@ export class DelayMonitor {
       .flatMap(({ descriptor }) => descriptor.members)
       .filter(({ role, node }) => role === 'voter' && node !== this.#context.self);
     return [...new Set(voters.map(({ node }) => node))];
-  }
-
-  #sample(peers: readonly Peer[]): void {
-    const before = this.#counters;
-    const now = readCounters(this.#context, this.#local);
-    this.#counters = now;
-    const elapsedMs = now.at - before.at;
-
-    const syncs = now.syncs - before.syncs;
-    const meanSyncMs = syncs > 0 ? (now.syncMs - before.syncMs) / syncs : this.#syncMs.latest;
-    this.#syncMs.add(Math.max(meanSyncMs, this.#local.storage.log.frameAgeMs()));
-
-    const reads = now.reads - before.reads;
-    this.#readsPerSecond.add((1000 * reads) / elapsedMs);
-    this.#readMs.add((now.readMs - before.readMs) / Math.max(1, reads));
-
-    // Not left to `#poll`: on a saturated link, polls time out, and the last delay would persist.
-    const hasUploads = now.uploadedBytes - before.uploadedBytes >= LARGE_TRANSFER_BYTES;
-    const { hasBulkTransfer, health } = this.#raftStore;
-    if ((hasUploads || hasBulkTransfer) && health.slowness?.cause !== 'link')
-      for (const peer of peers) peer.roundTripsMs.add(peer.bestRoundTripMs);
-    const linkMs = lowerMedian(peers.map(linkDelayMs));
-    // A single link does not show which end is at fault, so it can only lower the delay.
-    this.#linkDelayMs = peers.length > 1 ? linkMs : Math.min(linkMs, this.#linkDelayMs);
-
-    const waitMs = now.thread.waitMs - before.thread.waitMs;
-    const runnableMs = now.thread.cpuMs - before.thread.cpuMs + waitMs;
-    // The kernel's times omit blocking reads, and the event loop's omit the wait for a core on waking.
-    const busyMs = Math.max(runnableMs, now.activeMs - before.activeMs);
-    this.#cpuWaitMs.add((1000 * waitMs) / elapsedMs);
-    this.#idleShare.add(Math.max(0, 1 - busyMs / elapsedMs));
-    this.#usedCores.add((now.process.cpuMs - before.process.cpuMs) / elapsedMs);
-
-    this.#readIops.add((1000 * (now.readOperations - before.readOperations)) / elapsedMs);
-    this.#longestReadMs.add(this.#takeLongestReadMs());
-  }
-
-  /** Uses the longest read, because cache hits would dominate a mean. */
-  #takeLongestReadMs(): number {
-    const { syncMs = 0, poolMs = 0 } = this.#local.storage.state.tables?.reads.takeLongest() ?? {};
-    const probeMs = this.#readProbe.takeMs();
-    // A busy event loop is late to notice that the thread pool has completed a read.
-    return Math.max(syncMs, Math.max(poolMs, probeMs) * this.#idleShare.latest);
-  }
-
-  #probeReads(): void {
-    const spans = [...this.#local.storage.state.descriptors.values()]
-      .filter(({ shard }) => shard !== META_GROUP)
-      .flatMap((descriptor) => descriptor.spans);
-    this.#readProbe.start(spans, this.#context.environment.random);
-  }
-
-  #probeDisk(): void {
-    const hasNewSync = this.#context.metrics.walSync.count > this.#counters.syncs;
-    if (!hasNewSync && !this.#raftStore.health.diskSpaceLow) this.#local.storage.log.probe();
-  }
-
-  async #poll(node: NodeId, probes: Probes): Promise<void> {
-    const { clock } = this.#context;
-    const sentAt = clock.monotonic();
-    const isQueued = this.#raftStore.hasBulkTransfer;
-    const delays = await this.#fetchDelays(node, probes);
-    if (delays === undefined) return;
-    const roundTripMs = clock.monotonic() - sentAt;
-    const known = this.#peers.get(node);
-    const roundTripsMs = known?.roundTripsMs ?? new SlidingWindow();
-    const bestRoundTripMs = Math.min(roundTripMs, known?.bestRoundTripMs ?? Infinity);
-    // A wait behind this node's own data must not make it slow. It does not prove a recovery either.
-    const isOwnLoad = isQueued && this.#raftStore.health.slowness?.cause !== 'link';
-    roundTripsMs.add(isOwnLoad ? bestRoundTripMs : roundTripMs);
-    this.#peers.set(node, { delays, roundTripsMs, bestRoundTripMs });
   }
 }
