@@ -156,6 +156,7 @@ async function checkDisk(
  * Without ordinals, an operator does step 1 with `rkv node replace 3`, and the request names the ID.
  */
 async function admitNode(cluster: MemberContext, request: MemberRequest): Promise<JoinResponse> {
+  // `fresh` means that the node's data directory is empty, so it must be told its former replica IDs.
   const { id: requestedId, fresh, node } = request;
   const { clock, raftStore, meta, metaClient } = cluster;
 
@@ -166,7 +167,8 @@ async function admitNode(cluster: MemberContext, request: MemberRequest): Promis
     known !== undefined && known.lifecycle !== 'lost' && (requestedId ?? known.id) === known.id;
   if (isMember) return membershipResponse(cluster, known.id, fresh);
 
-  // A bootstrap node on port 0 must register its real port before the new node can dial it.
+  // With port 0, the operating system chooses this node's port. The metadata must have the real one
+  // before the new node can dial it.
   if (findNode(meta.metadata, raftStore.node)?.addresses.peer?.endsWith(':0') === true) {
     return notReady('this node has not registered its address yet');
   }

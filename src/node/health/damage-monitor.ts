@@ -140,7 +140,8 @@ export class DamageMonitor {
     const reports = await collectReports(this.#cluster, REPORT_TIMEOUT_MS);
     const own = reports.get(node) ?? localReport();
     const peers = [...reports.values()].filter((report) => report !== own);
-    // This can take long, and is for the peers' benefit. A later check reports the results.
+    // If the peers are damaged too, they can rebuild only from those of this node's replicas that are
+    // still intact. Finding out which ones are can take long, so a later check reports the results.
     void this.#verifier.verifyNeededReplicas(peers);
     // The old store is set aside and not deleted, so the new one must fit beside it.
     const hasRoom = (availableDataBytes(own, [own]) ?? Infinity) >= dataBytesOf(own);
@@ -158,8 +159,9 @@ export class DamageMonitor {
    * entries and they have applied 1,490, they have still passed the 1,000 of a second ago. This is safe,
    * since the approval at the next start uses the commit index in the WAL.
    *
-   * `isServing` makes the node wait for its turn: until the other nodes have a quorum of copies. A node
-   * that cannot send snapshots does not wait, because that could deadlock:
+   * `isServing` says that the replica is still useful to its shard. The node then waits for its turn, which
+   * comes when the other nodes have a quorum of copies. A node that cannot send snapshots counts as not
+   * serving, because its waiting could deadlock:
    *
    * 1. Nodes 1, 2 and 3 hold shard 5. Node 1 has set its store aside, and needs a snapshot from the
    *    leader, node 2.

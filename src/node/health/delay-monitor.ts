@@ -13,12 +13,13 @@
  * An idle node has nothing to measure, so a poll can ask it for a probe: a sync or a read whose only
  * purpose is to be timed. For example, nodes 1, 2 and 3 all sync in 2 ms, until node 1's disk degrades:
  *
- * 1. A sync on node 1 takes 100 ms. Node 1 probes its disk from now on, and asks its peers to do so.
+ * 1. A sync on node 1 takes 100 ms. While its syncs look slow, node 1 probes its disk, and asks its
+ *    peers to probe theirs.
  * 2. After three such seconds, the median of node 1's last five samples is 100 ms.
  * 3. Nodes 2 and 3 still report 2 ms. When that has lasted for four seconds, node 1 declares itself
  *    slow. If the three shared a degraded storage network, all would report 100 ms, and none would be slow.
- * 4. The disk recovers. Node 1's probes show that even if no client writes, and after ten seconds of
- *    normal delays it is healthy again.
+ * 4. The disk recovers. The probes show the recovery even if no client writes. After ten seconds of
+ *    normal delays, node 1 is healthy again.
  *
  * @see docs/adr/0052-slow-nodes.md
  */

@@ -43,6 +43,7 @@ export function createLoadMeter(
     return { requests, followingRequests };
   }
 
+  /** `multiBucket` counts the commands whose keys a split could separate, and `crossShard` those that one has. */
   function commandRates(): CommandSpans {
     const counts = commandCounts();
     const counters = [counts.total, counts.crossShard, counts.multiBucket];
