@@ -1,7 +1,5 @@
 /**
  * Runs the pipelines of docs/guide/backup.md as a backup-only user. The tests build on each other.
- *
- * @module-tag nightly
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -140,7 +138,7 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
     expect(await to.acl('USERS')).toContain('backup');
   });
 
-  it('deduplicates with restic, which saves no failed backup', async () => {
+  it('deduplicates with restic, which saves no failed backup', { tags: ['nightly'] }, async () => {
     const { create, restore } = documented('restic');
     const unit = read('configs/systemd/rkv-backup.service').match(/(?<=^ExecStart=\S+ ).*/gm)!;
     expect(create).toContain(unit.join('\n'));
@@ -177,7 +175,7 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
     expect(await to.mget('a', 'b', 'c')).toEqual(['1', '2', '3']);
   });
 
-  it('cuts off a download whose user loses the right', async () => {
+  it('cuts off a download whose user loses the right', { tags: ['nightly'] }, async () => {
     const before = await lastBackup();
     const response = await http('POST', '/v1/backup');
     await from.acl('SETUSER', 'backup', '-rkv.backup');

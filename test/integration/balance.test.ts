@@ -1,8 +1,4 @@
-/**
- * Automatic balancing on real processes.
- *
- * @module-tag nightly
- */
+/** Automatic balancing on real processes. */
 import { writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -31,7 +27,9 @@ const balance = async (...args: string[]): Promise<BalanceStatus> =>
   ).balance;
 
 describe('the balancer', () => {
-  it('moves replicas to a new node under load without client errors', async () => {
+  it('moves replicas to a new node under load without client errors', {
+    tags: ['nightly'],
+  }, async () => {
     sandbox.env.RKV_BALANCE_MS = '1000';
     cluster = await sandbox.up(['-n', '3', '--shards', '8']);
     client = await connectToCluster(cluster);
@@ -52,7 +50,9 @@ describe('the balancer', () => {
     expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('moves the leaders to the node that a Redis client uses, and says why', async () => {
+  it('moves the leaders to the node that a Redis client uses, and says why', {
+    tags: ['nightly'],
+  }, async () => {
     sandbox.env.RKV_BALANCE_MS = '500';
     cluster = await sandbox.up();
     client = await connectToCluster(cluster);
@@ -84,7 +84,9 @@ describe('the balancer', () => {
     expect([...writers.errors]).toEqual([]);
   });
 
-  it('splits large shards and merges them back, keeping manual splits', async () => {
+  it('splits large shards and merges them back, keeping manual splits', {
+    tags: ['nightly'],
+  }, async () => {
     sandbox.env.RKV_BALANCE_MS = '500';
     const file = sandbox.path('merging.yaml');
     await writeFile(file, 'options:\n  splitBytes: 1MiB\n  mergeAfterMs: 2000\n');

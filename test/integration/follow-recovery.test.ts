@@ -1,8 +1,4 @@
-/**
- * Interrupts a migration in each phase, follows the advice that is printed, and checks the data.
- *
- * @module-tag nightly
- */
+/** Interrupts a migration in each phase, follows the advice that is printed, and checks the data. */
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -107,9 +103,11 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await rescue(from, 100);
   });
 
-  it.for(['before', 'after'] as const)(
-    'and the importer %s the old keys are deleted keeps the new copy',
-    async (when) => {
+  for (const when of ['before', 'after'] as const) {
+    const tags = when === 'after' ? [] : ['nightly'];
+    it(`and the importer ${when} the old keys are deleted keeps the new copy`, {
+      tags,
+    }, async () => {
       const { from, stop } = await fallBehind();
       const died = dieIn('startRestore', when);
       await Promise.race([died, followInProcess(from)]);
@@ -117,10 +115,12 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
       expect(await rkv.target.get('n')).toBe(when === 'before' ? '100' : null);
       expect(await rkv.cluster.rkv('export')).toMatchObject(failed(5, 'only part of the keys'));
       await rescue(from, 2100);
-    },
-  );
+    });
+  }
 
-  it('and the importer during the check keeps the new snapshot, except an unsupported key', async () => {
+  it('and the importer during the check keeps the new snapshot, except an unsupported key', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, from, stop } = await fallBehind();
     await redis.sadd('wide', Buffer.alloc(9 * 2 ** 20));
     // The check begins once the checkpoint names the new snapshot as a candidate.
@@ -140,7 +140,9 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await rescue(from, 2100);
   });
 
-  it('keeps a spool that turns up after the cutover, and says that it was not applied', async () => {
+  it('keeps a spool that turns up after the cutover, and says that it was not applied', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, from, stop } = await rkv.startRedis();
     const importer = await rkv.startFollowing(from);
     await redis.pipeline().swapdb(1, 2).incr('n').exec();
@@ -173,7 +175,7 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await rm(join(rkv.sandbox.home, ...spools), { recursive: true });
   });
 
-  it('and the importer during the load lets the load resume', async () => {
+  it('and the importer during the load lets the load resume', { tags: ['nightly'] }, async () => {
     const { redis, from, stop } = await rkv.startRedis();
     await redis.eval("for i = 1, 20000 do redis.call('rpush', i, i) end", 0);
     await count(redis);
@@ -189,22 +191,29 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     expect(await rkv.target.dbsize()).toBe(20_002);
   });
 
-  it.for(['moved', 'deleted'])('needs a flag if the spool was %s', async (fate) => {
-    const { from, stop } = await fallBehind();
-    const cutOver = (...flags: string[]) =>
-      rkv.migrate('cutover', ...from, '--without-source', ...flags);
-    expect(await cutOver()).toMatchObject(failed(7, 'Redis is up'));
-    await stop();
-    const [name] = (await rkv.spools()) as [string];
-    const path = join(rkv.sandbox.home, name);
-    await (fate === 'moved' ? rename(path, rkv.sandbox.path(name)) : rm(path, { recursive: true }));
-    const refusal = await cutOver();
-    expect(refusal).toMatchObject(failed(7, path));
-    const flags =
-      fate === 'moved' ? [...advice(refusal, /--spool-dir/), '.'] : advice(refusal, /--allow-\w+/);
-    expect(await cutOver(...flags)).toMatchObject(OK);
-    expect(await rkv.target.incr('n')).toBe(101);
-  });
+  for (const fate of ['moved', 'deleted']) {
+    const tags = fate === 'deleted' ? [] : ['nightly'];
+    it(`needs a flag if the spool was ${fate}`, { tags }, async () => {
+      const { from, stop } = await fallBehind();
+      const cutOver = (...flags: string[]) =>
+        rkv.migrate('cutover', ...from, '--without-source', ...flags);
+      expect(await cutOver()).toMatchObject(failed(7, 'Redis is up'));
+      await stop();
+      const [name] = (await rkv.spools()) as [string];
+      const path = join(rkv.sandbox.home, name);
+      await (fate === 'moved'
+        ? rename(path, rkv.sandbox.path(name))
+        : rm(path, { recursive: true }));
+      const refusal = await cutOver();
+      expect(refusal).toMatchObject(failed(7, path));
+      const flags =
+        fate === 'moved'
+          ? [...advice(refusal, /--spool-dir/), '.']
+          : advice(refusal, /--allow-\w+/);
+      expect(await cutOver(...flags)).toMatchObject(OK);
+      expect(await rkv.target.incr('n')).toBe(101);
+    });
+  }
 
   it('to a server with other data replaces the copy only on request', async () => {
     const { redis, from, port, stop } = await rkv.startRedis();
@@ -229,7 +238,7 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
 });
 
 describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
-  it('resumes from the backlog on a machine without the spool', async () => {
+  it('resumes from the backlog on a machine without the spool', { tags: ['nightly'] }, async () => {
     const { redis, from } = await rkv.startRedis();
     await (await rkv.startFollowing(from)).kill();
     const [name] = (await rkv.spools()) as [string];
@@ -257,9 +266,9 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     expect((await rkv.target.keys('*')).sort()).toEqual(['n', '{n}log']);
   });
 
-  it.for([/repl-backlog-size \w+b/, /maxmemory \w+b/])(
-    'evicts nothing after setting %s',
-    async (setting) => {
+  for (const setting of [/repl-backlog-size \w+b/, /maxmemory \w+b/]) {
+    const tags = setting.source.startsWith('maxmemory') ? [] : ['nightly'];
+    it(`evicts nothing after setting ${setting}`, { tags }, async () => {
       const { redis, from } = await rkv.startRedis([
         ...[
           '--maxmemory',
@@ -279,10 +288,12 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
       for (let i = 0; i < 200; i++) await redis.set('hot', Buffer.alloc(100_000));
       await rkv.finish(importer, from);
       expect(await rkv.target.dbsize()).toBe(3001);
-    },
-  );
+    });
+  }
 
-  it('cuts over one database while its keys expire and another is written to', async () => {
+  it('cuts over one database while its keys expire and another is written to', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, port } = await rkv.startRedis(['--repl-backlog-size', '64mb']);
     const from = (path: string) => ['--from', `redis://127.0.0.1:${port}${path}`];
     await redis.eval("for i = 1, 3000 do redis.call('set', i, i, 'PX', 100 * i) end", 0);
@@ -314,15 +325,15 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     return { redis, from, importer };
   }
 
-  it.for(['before', 'after'] as const)(
-    'repeats a cutover that died %s opening rkv',
-    async (when) => {
+  for (const when of ['before', 'after'] as const) {
+    const tags = when === 'after' ? [] : ['nightly'];
+    it(`repeats a cutover that died ${when} opening rkv`, { tags }, async () => {
       const { from, importer } = await interruptCutover(when);
       await rkv.finish(importer, from, '--pause', '1h');
       expect(await rkv.target.incr('n')).toBe(101);
       expect(await rkv.spools()).toEqual([]);
-    },
-  );
+    });
+  }
 
   it('lifts the pause of a dead cutover with an abort', async () => {
     const { redis, from } = await interruptCutover('before');
@@ -333,6 +344,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
 
   it.for(['whole', 'before', 'after'] as const)(
     'follows a renamed library after an abort (%s)',
+    { tags: ['nightly'] },
     async (when) => {
       const { redis, from } = await rkv.startRedis();
       await redis.function('LOAD', library('old', 'f'));
@@ -368,7 +380,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     expect(await rkv.cluster.rkv('export')).toMatchObject(failed(0, 'libraries are not exported'));
   });
 
-  it("refuses an importer's delayed start", async () => {
+  it("refuses an importer's delayed start", { tags: ['nightly'] }, async () => {
     await fallBehind();
     const id = (await rkv.importId())!;
     const start = (fields: object) =>

@@ -1,8 +1,6 @@
 /**
  * Cuts `node drain`, `remove` and `replace` off from the cluster after each of their calls, and follows
  * their advice. test/sim/scenarios/resize.test.ts does the same for `node resize`.
- *
- * @module-tag nightly
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -76,26 +74,29 @@ async function expectDataOn(nodes: readonly number[]): Promise<void> {
   expect(await rkv('mget', ...KEYS)).toBe(contents);
 }
 
-it.each(['startJob', 'status', 'watchJob'] as const)('replace resumes after %s', async (call) => {
-  await rkv('cluster', 'kill', '3');
-  await waitFor('node 3 to be down', async () => (await status()).nodes[2]?.state === 'down');
-  await interruptAndResume('replace', 3, call);
-  await expectDataOn([1, 2, 3]);
-});
+for (const call of ['startJob', 'status', 'watchJob'] as const) {
+  const tags = call === 'startJob' ? [] : ['nightly'];
+  it(`replace resumes after ${call}`, { tags }, async () => {
+    await rkv('cluster', 'kill', '3');
+    await waitFor('node 3 to be down', async () => (await status()).nodes[2]?.state === 'down');
+    await interruptAndResume('replace', 3, call);
+    await expectDataOn([1, 2, 3]);
+  });
+}
 
-it.each(['startJob', 'watchJob', 'status', 'removeNode'] as const)(
-  'remove resumes after %s',
-  async (call) => {
+for (const call of ['startJob', 'watchJob', 'status', 'removeNode'] as const) {
+  const tags = call === 'removeNode' ? [] : ['nightly'];
+  it(`remove resumes after ${call}`, { tags }, async () => {
     await rkv('node', 'add');
     const [oldest, ...others] = await members();
     await interruptAndResume('remove', oldest!, call);
     expect(await members()).toEqual(others);
     expect(existsSync(join(cluster.dir, `node-${oldest}`))).toBe(false);
     await expectDataOn(others);
-  },
-);
+  });
+}
 
-it('drain resumes after each call', async () => {
+it('drain resumes after each call', { tags: ['nightly'] }, async () => {
   await rkv('node', 'add');
   const nodes = await members();
   for (const [i, call] of (['startJob', 'watchJob'] as const).entries()) {

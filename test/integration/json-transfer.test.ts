@@ -1,7 +1,5 @@
 /**
  * JSON documents in the CLI, and between clusters. One rkv stands in for a Redis with the JSON module.
- *
- * @module-tag nightly
  */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../src/api/limits.js';
@@ -77,7 +75,7 @@ it.each(['ndjson', 'rdb'])('exports and imports %s', async (format) => {
   await expectAllCopied();
 });
 
-it('imports from a server, and verifies the copy', async () => {
+it('imports from a server, and verifies the copy', { tags: ['nightly'] }, async () => {
   const from = ['--from', `redis://${source.nodes[0]!.addresses.redis}`];
   await succeed(target, 'import', ...from);
   await expectAllCopied();
@@ -95,7 +93,7 @@ it.for([['restore'], ['restore-keys', '--existing', 'keep']])(
   },
 );
 
-it('limits a user to the JSON commands and to its keys', async () => {
+it('limits a user to the JSON commands and to its keys', { tags: ['nightly'] }, async () => {
   const { nodes } = await sandbox.up(['-n', '1']);
   const redis = await RespClient.connect(nodes[0]!.addresses.redis!);
   onTestFinished(() => redis.close());

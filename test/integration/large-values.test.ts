@@ -1,8 +1,4 @@
-/**
- * Collections and strings at real size, on three nodes. The tests build on each other.
- *
- * @module-tag nightly
- */
+/** Collections and strings at real size, on three nodes. The first two tests build on each other. */
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { compareReplicas } from '../../src/test-tools/chaos/checks.js';
@@ -65,7 +61,7 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'compared with Redis' : SKIP_REASO
     expect(await compareReplicas(client)).toMatchObject({ kind: 'equal' });
   }
 
-  it('ranks, counts and edits in the middle', async () => {
+  it('ranks, counts and edits in the middle', { tags: ['nightly'] }, async () => {
     for (let start = 0; start < ELEMENTS; start += BATCH) {
       const numbers = Array.from({ length: BATCH }, (_, i) => start + i);
       await expectSame([
@@ -85,7 +81,7 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'compared with Redis' : SKIP_REASO
     await expectEqualDigests();
   });
 
-  it('reads, edits and trims with cold caches', async () => {
+  it('reads, edits and trims with cold caches', { tags: ['nightly'] }, async () => {
     rkv.close();
     await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
     cluster = await sandbox.up([], cluster.name);
