@@ -105,9 +105,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     }
   });
 
-  it('shows the age of the last restorable point while the cluster is archived', {
-    tags: ['nightly'],
-  }, async () => {
+  it('shows the age of the last restorable point while the cluster is archived', async () => {
     const stat = region('Last restorable point');
     const follow = ['backup', 'follow', 'archive', '--cluster', cluster.name];
     const archiver = sandbox.start(follow);

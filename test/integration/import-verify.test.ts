@@ -272,7 +272,7 @@ describe.skipIf(!HAS_SERVERS)('while following', () => {
     });
   }
 
-  it('compares every master of a Redis Cluster', { tags: ['nightly'] }, async () => {
+  it('compares every master of a Redis Cluster', async () => {
     const busPorts = [await freePort(), await freePort()];
     const start = (i: number) =>
       startRedis('8.8', '--cluster-enabled', 'yes', '--cluster-port', `${busPorts[i]}`);

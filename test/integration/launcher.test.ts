@@ -167,9 +167,7 @@ async function startManually(): Promise<{ nodes: ChildProcess[]; addresses: stri
 }
 
 describe('manually started nodes', () => {
-  it('connect through --bootstrap, even after all addresses change', {
-    tags: ['nightly'],
-  }, async () => {
+  it('connect through --bootstrap, even after all addresses change', async () => {
     const initial = await startManually();
     for (const [i, endpoint] of initial.addresses.entries()) {
       const clientFlags = ['--endpoints', endpoint, '--timeout', '15s'];

@@ -66,7 +66,7 @@ describe('membership changes', () => {
     expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('cleans up a local node that was removed through the API', { tags: ['nightly'] }, async () => {
+  it('cleans up a local node that was removed through the API', async () => {
     cluster = await sandbox.up(['-n', '2', '--shards', '1']);
     client = await connectToCluster(cluster);
     const drain = await client.admin.startJob({ kind: 'drain', node: 2 });

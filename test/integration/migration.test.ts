@@ -250,9 +250,7 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await target.mget('b', 'a')).toEqual(['1', '2']);
   });
 
-  it('handles extra databases, oversized values and disabled commands', {
-    tags: ['nightly'],
-  }, async () => {
+  it('handles extra databases, oversized values and disabled commands', async () => {
     const { redis, url } = await startRedis(
       '--databases',
       '32',

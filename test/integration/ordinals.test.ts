@@ -58,7 +58,7 @@ it('shrinks reversibly, and grows again on the volumes of removed nodes', async 
   expect((await nodes.rkv('get key')).stdout).toContain('value');
 });
 
-it('shrinks over HTTP', { tags: ['nightly'] }, async () => {
+it('shrinks over HTTP', async () => {
   const nodes = await OrdinalNodes.create(sandbox);
   nodes.size = 4;
   await nodes.up(1, 2, 3, 4);

@@ -143,7 +143,7 @@ describe('pub/sub', () => {
     expect(await seen).toBe('49');
   });
 
-  it('never publishes for an aborted script', { tags: ['nightly'] }, async () => {
+  it('never publishes for an aborted script', async () => {
     const [publisher, subscriber] = [clientOf(1), clientOf(2)];
     await subscriber.subscribe('outcome');
     const first = once(subscriber, 'message');

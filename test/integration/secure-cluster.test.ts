@@ -63,7 +63,7 @@ it('stays secure after a restart, with the same CA and password', async () => {
   expect(await rkv('get k')).toBe('v');
 });
 
-it('passes the CA and password to the command of cluster run', { tags: ['nightly'] }, async () => {
+it('passes the CA and password to the command of cluster run', async () => {
   const script = `
     const { Redis } = require(${JSON.stringify(join(PROJECT, 'node_modules/ioredis'))});
     const { REDIS_URL, RKV_CACERT } = process.env;

@@ -298,7 +298,7 @@ describe('client libraries and job queues', { tags: ['nightly'], skip: !hasCeler
   testFaults([...LIBRARIES, ...JOB_QUEUES]);
 });
 
-it('works with TLS, a restricted user and another master name', { tags: ['nightly'] }, async () => {
+it('works with TLS, a restricted user and another master name', async () => {
   sandbox.env.RKV_SENTINEL_MASTER_NAME = 'shop';
   cluster = await sandbox.up(['--secure', '-n', '3', '--shards', '1']);
   expect(cluster).toMatchObject({ sentinelMasterName: 'shop' });

@@ -357,7 +357,8 @@ describe.each([
       steps,
     ));
 
-  it('survives the limits on size', { tags: ['nightly'] }, () =>
+  const tags = steps === MAX_STEPS ? [] : ['nightly'];
+  it('survives the limits on size', { tags }, () =>
     fuzz(
       LIMITS.filter(({ isLarge }) => isLarge),
       2,

@@ -176,9 +176,7 @@ it('returns the same large reply to a retry', async () => {
   expect(await scenario.execute(command('llen', 'list'))).toBe('100');
 });
 
-it('refuses a chain of renames that would not fit in a log entry, and keeps serving', {
-  tags: ['nightly'],
-}, async () => {
+it('refuses a chain of renames that would not fit in a log entry, and keeps serving', async () => {
   const scenario = await open(4096, { shortCommandSteps: 100_000 });
   const key = (i: number): string => `{a}${'x'.repeat(30_000)}${i}`;
   const descending = Array.from({ length: 150 }, (_, i) => 150 - i);
