@@ -8,8 +8,9 @@ import type { Trace } from '../../common/trace.js';
 import { MAX_WAIT_KEYS, type WaitPlan } from '../../kv/commands/blocking.js';
 import { type MemoryBudget, UserQuota } from '../../memory/budget.js';
 import type { Authority, Requester } from '../router/types.js';
+import type { RegisterRequest } from './messages.js';
 import { SharedChecks } from './shared-checks.js';
-import { type BlockingDeps, type RegisterRequest, WaitQueues } from './wait-queues.js';
+import { type BlockingDeps, WaitQueues } from './wait-queues.js';
 import { Waiter, type WaiterDeps } from './waiter.js';
 
 /** The memory of one user's blocked commands on a node: about 250,000 short keys. */
@@ -37,7 +38,7 @@ export class BlockingService {
     );
     this.queues = new WaitQueues(deps, wake);
     const registerAt = messenger.define('registerWaiter', 'binary', (request: RegisterRequest) =>
-      this.#isStopped ? [] : this.queues.register(request),
+      this.#register(request),
     );
     this.#deps = { ...deps, registerAt, checks: new SharedChecks(deps) };
     routing.onChange(() => {
@@ -93,6 +94,14 @@ export class BlockingService {
   async close(): Promise<void> {
     this.#isStopped = true;
     this.queues.clear();
+  }
+
+  #register([waiterId, node, demand, conditions]: RegisterRequest): number[] {
+    if (this.#isStopped) return [];
+    const waiter = { waiterId, node, demand };
+    return conditions instanceof Uint8Array
+      ? this.queues.registerPacked(waiter, conditions)
+      : this.queues.register(waiter, conditions);
   }
 
   #wake(waiterIds: readonly string[]): Promise<null> {

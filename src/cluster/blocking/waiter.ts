@@ -20,21 +20,15 @@ import { resolveLastIds } from '../../kv/commands/stream-reads.js';
 import { findSpec } from '../../kv/commands/table.js';
 import type { NodeId } from '../../shard/ids.js';
 import { keyBucket } from '../../shard/slot.js';
-import type { RemoteCall } from '../peers/messenger.js';
 import {
   type Authority,
   executeCommand,
   type Requester,
   type RoutedResponse,
 } from '../router/types.js';
+import { packConditions, type RegisterCall } from './messages.js';
 import type { CheckResult, SharedChecks } from './shared-checks.js';
-import {
-  type BlockingDeps,
-  packConditions,
-  RENEW_MS,
-  RETRY_MS,
-  type RegisterRequest,
-} from './wait-queues.js';
+import { type BlockingDeps, RENEW_MS, RETRY_MS } from './wait-queues.js';
 
 const BACKOFF = new Backoff(RETRY_MS, 8 * RETRY_MS);
 /** How long past its timeout a command keeps trying to read its keys from a busy shard. */
@@ -56,8 +50,7 @@ const MAX_CHECKED_KEYS = 16;
 const CONFIRM_INTERVAL_MS = 250;
 
 export interface WaiterDeps extends BlockingDeps {
-  /** Calls `WaitQueues.register` on a node. */
-  readonly registerAt: RemoteCall<RegisterRequest, number[]>;
+  readonly registerAt: RegisterCall;
   readonly checks: SharedChecks;
 }
 
@@ -74,7 +67,7 @@ interface BlockingRequest {
 /** A registration with one leader. */
 interface Registered {
   readonly conditions: readonly WaitCondition[];
-  /** The result of `WaitQueues.register`. Undefined if the leader is unknown or did not answer. */
+  /** See `RegisterCall`. Undefined if the leader is unknown or did not answer. */
   readonly answer: readonly number[] | undefined;
 }
 
