@@ -1,18 +1,31 @@
 /**
  * An attempt that locks what it reads, and holds the locks until it is decided (two-phase locking). Every
- * write and every long command is one, and so is a read whose optimistic attempts have failed.
+ * cross-shard write is one, and so is a read whose optimistic attempts have failed. So is every *long
+ * command*, whose handler takes too long for the event loop and runs in a worker thread.
  *
- * 1. **Lock.** Each shard's leader keeps the attempt's locks in memory, as a *grant*. The grant is lost
- *    if the leader changes or its lease ends. A later grant has another *token*, so every operation
- *    checks that the token is still the one under which the keys were read.
- * 2. **Stage**, for some attempts. A grant does not block readers. A *chunk* in the log does, and it also
- *    carries the writes of a long command, which do not fit in one entry. `Staging` says which locks
- *    are staged.
- * 3. **Prepare.** Each shard replaces the grant with an *intent* in its log. The attempt has committed
- *    once all of them have done so, and the `Resolver` then applies the writes and releases the locks.
+ * Take the transaction T1, a `RENAME a b`, with `a` in the shard A and `b` in the shard B:
  *
- * The handler sees one instant, the attempt's time, for `TIME` and for every expiry. `AttemptClock` keeps
- * it, and `LockStart` explains how each new lock affects it.
+ * 1. **Lock.** T1 asks both leaders to lock and read its keys. Each leader keeps T1's locks in memory, as
+ *    a *grant*, and returns a *token* that identifies it. The handler then runs on this node.
+ * 2. **Stage.** T1 skips this step, like most attempts. Others log *chunks* before they prepare: the writes
+ *    of a long command, which do not fit in one entry, or locks that must block readers (staged-locks.ts).
+ * 3. **Prepare.** T1 sends each shard its writes and its token. The shard replaces the grant with an
+ *    *intent* in its log. T1 has committed once both have done so, and there is no separate commit record.
+ *    The `Resolver` then applies the writes and releases the locks.
+ *
+ * A grant is lost if the leader changes or its lease ends, and the token reveals that. Suppose that A
+ * elects a new leader after step 1, and T2 overwrites `a`. T1 must not commit with the value that it has
+ * read. The new leader has no grant with T1's token, so it refuses the prepare, and T1 is retried.
+ *
+ * A *bucket* is one of the 256 hash ranges of which shards consist. The attempt records its locks by
+ * bucket, because shards can split and merge while it runs.
+ *
+ * This class runs the protocol. The decisions along the way are made elsewhere:
+ *
+ * - `LockingPolicy`: how reads, writes, long commands and retries differ in their locking.
+ * - `AttemptClock`: the one instant that the handler sees, for `TIME` and for every expiry. `LockStart`
+ *   explains how each new lock affects it.
+ * - `DiskSpaceCheck`: whether the writes fit on the shards' disks.
  *
  * @see docs/internals/transactions.md
  */
@@ -21,18 +34,10 @@ import { errorReply } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
-import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
-import { restoreRole } from '../../kv/evaluation/restore-access.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
-import {
-  type BucketGrowth,
-  type Growth,
-  isJudgedByWrites,
-  isNetGrowth,
-  neededDiskBytes,
-} from '../../kv/growth.js';
+import type { Growth } from '../../kv/growth.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import type { KeyQuery } from '../../kv/handler/source.js';
 import type {
@@ -43,14 +48,11 @@ import type {
   PrepareItem,
   ReadItem,
   ReadItemResult,
-  RestoreRole,
 } from '../../kv/operation.js';
-import { encodeWrites, type KeyId, type KeyIdRange } from '../../kv/participant/intent.js';
+import type { KeyIdRange } from '../../kv/participant/intent.js';
 import type { Refusal } from '../../kv/participant/participant.js';
-import { isImportBatch } from '../../kv/request.js';
 import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
-import { diskFullError } from '../router/shard-request.js';
 import {
   type AcquireFetch,
   Attempt,
@@ -58,18 +60,24 @@ import {
   type FetchedData,
   ResultsByItem,
 } from './attempt.js';
-import { AttemptClock, type RerunReason, type Staging } from './attempt-clock.js';
+import { AttemptClock, type RerunReason } from './attempt-clock.js';
+import { DiskSpaceCheck } from './disk-space-check.js';
 import { runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_TOTAL_RANGES } from './limits.js';
 import { LockedRanges } from './locked-ranges.js';
+import { chooseLockingPolicy, type LockingPolicy } from './locking-policy.js';
 import { addReplies, addWrites, type PrepareDraft, refusalOutcome } from './prepare.js';
 import type { Access, Fetched } from './remote-source.js';
+import { planStagedLocks } from './staged-locks.js';
 import { CONFLICT, type InDoubt, type Outcome, type Transaction } from './transaction.js';
 
 export interface LockingOptions {
   /** Unique in the cluster. */
   readonly id: string;
-  /** Whether the prepare logs an intent. For a read, it only confirms the grants. */
+  /**
+   * Whether the prepare logs an intent and stores the reply. Otherwise it only confirms the grants. True for
+   * a write, and for a long read whose request ID another try may have used.
+   */
   readonly logsIntent: boolean;
   /** How long the attempt may last. The locks of keys that expire later are not worth staging. */
   readonly stagingHorizonMs: number;
@@ -124,15 +132,11 @@ interface Votes {
 type LockStart = 'now' | 'last-use' | 'range-lock';
 
 type LockAnswer = OperationResults['lock'];
-type ChunkDraft = NewChunk & { weight: number; keys: KeyId[]; firstKeyExpiry?: EpochMs };
-
-const MIB = 1024 * 1024;
 
 const TOO_MANY_RANGES = errorReply(
   'LIMIT',
   `ERR a command can list keys in at most ${MAX_TOTAL_RANGES} separate ranges; nothing was written`,
 );
-const NO_WRITES = encodeWrites([]);
 
 /** A leader knows the last use only if all requested keys are missing. Otherwise it may be just now. */
 const lastUse = ({ grant, logTime }: LockAnswer): EpochMs => grant?.unusedSince ?? logTime;
@@ -142,24 +146,13 @@ export class LockingAttempt extends Attempt {
   hasStartedQuery = false;
   protected readonly time: AttemptClock;
   readonly #options: LockingOptions;
-  /** Whether this is a long command, whose handler runs in a worker. */
-  readonly #isLong: boolean;
-  /** Tells the shards whether the request may lock keys during a restore or an import. */
-  readonly #restoreRole: RestoreRole;
-  /** An import batch sees expired data as alive, so no expiry can invalidate what it has read. */
-  readonly #ignoresExpiry: boolean;
-  /** Whether `checkGrowth` decides about a nearly full disk. Otherwise the shards do, when they lock. */
-  readonly #isJudgedByWrites: boolean;
-  readonly #staging: Staging;
+  readonly #policy: LockingPolicy;
+  readonly #diskSpace: DiskSpaceCheck;
 
   /** The buckets in which a lock was granted. They are the participants of the prepare. */
   readonly #lockedBuckets = new Map<number, LockedBucket>();
   /** The buckets that `abort` releases. A lock request that got no answer may still have been granted. */
   readonly #requestedBuckets = new Set<number>();
-  /** The disk space of the locked buckets' leaders, if they have reported it. Null if none has. */
-  #diskSpace: Map<number, NonNullable<LockAnswer['disk']>> | null = null;
-  /** Set by `checkGrowth` if the writes need disk space. */
-  #needsSpace = false;
   readonly #ranges = new LockedRanges();
   /** Null until the attempt has locked the keys that were known in advance. */
   #initialKeysLockedAt: MonoMs | null = null;
@@ -171,18 +164,14 @@ export class LockingAttempt extends Attempt {
 
   constructor(deps: AttemptDeps, txn: Transaction, options: LockingOptions) {
     super(deps, txn, options.deadline);
-    const { work } = txn.request;
     this.#options = options;
-    this.#isLong = txn.mode.kind === 'worker';
-    this.#restoreRole = restoreRole(work);
-    this.#ignoresExpiry = isImportBatch(work);
-    this.#isJudgedByWrites = isJudgedByWrites(work);
-    this.#staging = this.#chooseStaging();
+    this.#policy = chooseLockingPolicy(txn, options.logsIntent);
+    this.#diskSpace = new DiskSpaceCheck(txn.request.work);
     this.time = new AttemptClock({
       // A leader answers a lock with its current time, so no other lower bound is needed.
       notBefore: 0 as EpochMs,
       takesLocks: true,
-      staging: this.#staging,
+      staging: this.#policy.staging,
       horizonMs: options.stagingHorizonMs,
     });
   }
@@ -192,7 +181,7 @@ export class LockingAttempt extends Attempt {
   fetchLocally(item: ReadItem, access: Access, stableUntil: number): Fetched | null {
     const shard = this.localShard(item.bucket);
     // Staging needs a log entry, so it cannot be synchronous.
-    if (shard === null || this.#staging !== 'none' || this.failure !== null) return null;
+    if (shard === null || this.#policy.staging !== 'none' || this.failure !== null) return null;
     const items = [item];
     const answer = shard.lockNow(this.#lockOperation(items, [], access));
     if (!answer?.grant) return null;
@@ -200,7 +189,7 @@ export class LockingAttempt extends Attempt {
     if (!result || this.failure !== null) return null;
     if (access === 'acquire') {
       this.time.onObserved(stableUntil);
-      this.#recordKey(item, result, false);
+      this.#recordKey(item, result, /* isStaged */ false);
       const start = this.#lockStart(items);
       const lockedAt = start === 'last-use' ? lastUse(answer) : answer.logTime;
       // A local leader also reports the shard's last write, after which no key can have changed.
@@ -227,7 +216,7 @@ export class LockingAttempt extends Attempt {
       ranges: isStart ? this.#addRanges(fetch.queries) : [],
     });
     if (this.failure !== null) return null;
-    const staged = this.#staging === 'none' ? null : await this.#stageLocks(items, results);
+    const staged = this.#policy.staging === 'none' ? null : await this.#stageLocks(items, results);
     if (this.failure !== null) return null;
     if (progress) progress.lockedKeys += items.length;
     for (const [i, item] of items.entries())
@@ -245,6 +234,7 @@ export class LockingAttempt extends Attempt {
     return (await this.#lock({ access: 'reread', keys })).results;
   }
 
+  /** Locks the query's range against phantoms, and then lists the keys that are alive at the attempt's time. */
   protected async query(query: KeyQuery): Promise<FetchedData> {
     if (!this.#ranges.coversQuery(query)) {
       await this.#lock({ access: 'acquire', ranges: this.#addRanges([query]) });
@@ -260,7 +250,7 @@ export class LockingAttempt extends Attempt {
       return this.failure === null;
     });
     this.txn.request.trace?.enter(Phase.execution);
-    if (!this.#ignoresExpiry) this.time.onListing(filter.expiries);
+    if (!this.#policy.ignoresExpiry) this.time.onListing(filter.expiries);
     return { listed: { ...result, expiresAt: filter.expiries.firstListed } };
   }
 
@@ -299,43 +289,50 @@ export class LockingAttempt extends Attempt {
     ranges: readonly KeyIdRange[],
     access: Access,
   ): OperationOf<'lock'> {
-    // Others wait for an intent without fear of a deadlock, because its attempt takes no more locks.
+    // Other attempts wait for an intent in any order. That is free of deadlocks only because the intent's
+    // own attempt takes no more locks.
     assert(!this.#hasSentPrepare, 'an attempt must not lock after its prepare');
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
-    const { id, logsIntent } = this.#options;
-    const { request, leaseMs, isContended, waitingSince } = this.txn;
+    const { lockMode, restoreRole, isLong } = this.#policy;
     const isAcquiring = access === 'acquire';
-    const startedAt = this.#initialKeysLockedAt;
     return {
       kind: 'lock',
-      id,
-      leaseMs,
-      // A read that stages needs exclusive locks too, because a chunk cannot hold shared ones.
-      mode: logsIntent || this.#staging !== 'none' ? 'exclusive' : 'shared',
+      id: this.#options.id,
+      leaseMs: this.txn.leaseMs,
+      mode: lockMode,
       // `writer` is the default, and is not sent.
-      role: this.#restoreRole === 'writer' ? undefined : this.#restoreRole,
-      isLong: this.#isLong || undefined,
-      growsData: isAcquiring && request.work.growsData && !this.#isJudgedByWrites,
+      role: restoreRole === 'writer' ? undefined : restoreRole,
+      isLong: isLong || undefined,
+      growsData: isAcquiring && this.#diskSpace.refusesLocksIfLow,
       ranges,
       items,
-      // Only the first locks are taken in bucket order, so waiting for a later one could deadlock.
-      waits: isAcquiring && (this.#isLong || (isContended && startedAt === null)),
-      waitingSince,
-      // A long command also waits for later locks, but at most for as long as a restart would cost.
-      maxWaitMs:
-        this.#isLong && startedAt !== null
-          ? this.deps.routing.clock.monotonic() - startedAt
-          : undefined,
+      waits: isAcquiring && this.#waitsForNextLock(),
+      waitingSince: this.txn.waitingSince,
+      maxWaitMs: this.#maxLockWaitMs(),
     };
+  }
+
+  #waitsForNextLock(): boolean {
+    const { waitsFor } = this.#policy;
+    return (
+      waitsFor === 'all-locks' || (waitsFor === 'first-locks' && this.#initialKeysLockedAt === null)
+    );
+  }
+
+  /**
+   * A long command that has run for 3 s waits at most 3 s for another long command's lock. From then on,
+   * waiting would cost more than starting over.
+   */
+  #maxLockWaitMs(): number | undefined {
+    const startedAt = this.#initialKeysLockedAt;
+    if (this.#policy.waitsFor !== 'all-locks' || startedAt === null) return undefined;
+    return this.deps.routing.clock.monotonic() - startedAt;
   }
 
   /** Records one shard's answer. Returns a result per item, or none after a conflict. */
   #onLockAnswer(answer: LockAnswer, items: readonly LockItem[], access: Access) {
     const { logTime, grant } = answer;
-    if (answer.disk !== undefined) {
-      this.#diskSpace ??= new Map();
-      for (const { bucket } of items) this.#diskSpace.set(bucket, answer.disk);
-    }
+    if (answer.disk !== undefined) this.#diskSpace.onReport(items, answer.disk);
     if (grant === null) {
       this.fail(CONFLICT);
       return [];
@@ -357,7 +354,7 @@ export class LockingAttempt extends Attempt {
 
   #recordKey({ bucket }: ReadItem, { snapshot }: ReadItemResult, isStaged: boolean): void {
     this.#lockedBucket(bucket).keyCount++;
-    if (!this.#ignoresExpiry) this.time.onKey(bucket, snapshot, isStaged);
+    if (!this.#policy.ignoresExpiry) this.time.onKey(bucket, snapshot, isStaged);
   }
 
   /** Returns the ranges that the queries need and that are not locked yet. */
@@ -387,7 +384,7 @@ export class LockingAttempt extends Attempt {
 
   protected override async beginRerun(reason: RerunReason): Promise<null> {
     // The next run's time is derived from the log times, which have aged during a long run.
-    if (reason === 'outdated' && this.#isLong) await this.renew(this.#oneBucketPerShard());
+    if (reason === 'outdated' && this.#policy.isLong) await this.renew(this.#oneBucketPerShard());
     this.time.onRerun(reason);
     return null;
   }
@@ -396,20 +393,16 @@ export class LockingAttempt extends Attempt {
   #lockStart(items: readonly ReadItem[], stagedCount = 0): LockStart {
     // With all locks staged, readers must have been blocked since the attempt's time. A backdated
     // lock did not block them.
-    if (this.#staging === 'all') return 'now';
+    if (this.#policy.staging === 'all') return 'now';
     // Listed keys may expire, and `#countLocksFromNow` guards against that.
     if (this.#ranges.size > 0) return this.#ranges.coversKeys(items) ? 'range-lock' : 'now';
     return stagedCount === 0 && this.#mayBackdateLocks ? 'last-use' : 'now';
   }
 
-  /**
-   * False if the attempt may have to commit after a key that it has read has expired.
-   * `AttemptClock.validUntil` permits such a commit only if it knows when the locks were really taken.
-   */
   get #mayBackdateLocks(): boolean {
-    if (!this.#isLong) return this.txn.mode.kind === 'locking' && this.#staging === 'none';
-    // A long write protects its expiring keys by staging them, and a missing key is not among those.
-    return this.#options.logsIntent && this.#staging === 'expiring' && !this.time.hasUnstagedExpiry;
+    const { backdating } = this.#policy;
+    if (backdating === 'if-expiries-are-staged') return !this.time.hasUnstagedExpiry;
+    return backdating === 'allowed';
   }
 
   #countLocksFrom(unchangedSince: EpochMs): void {
@@ -417,18 +410,30 @@ export class LockingAttempt extends Attempt {
   }
 
   /**
-   * If a key is likely to expire before the prepare, first asks all shards for their log times. That
-   * proves that the attempt held all its locks before any shard had passed its time, so that a later
-   * expiry need not fail it. See `AttemptClock.validUntil`.
+   * Counts the new locks from the latest log time. If a key is likely to expire before the prepare, it
+   * first asks all shards for their log times, so that the expiry need not fail the attempt.
+   *
+   * The shards' clocks differ, and the earlier answers are too old to show what readers have seen:
+   *
+   * 1. The long read T1 locks `a` in the shard A, at 90. The key expires at 100.
+   * 2. A's clock is ahead. It reaches 105, and a client finds `a` expired. That client then writes `b`.
+   * 3. T1 locks `b` in the shard B, whose clock says 95. At 95, T1 would see `a` alive together with a
+   *    write that followed its expiry.
+   *
+   * Asking A again moves T1's time to 105, where it sees `a` expired. If A is still before 100 instead, T1
+   * has held all its locks at a moment when `a` was alive. It takes effect at that moment, whatever expires
+   * later. See `AttemptClock.validUntil`.
    */
   async #countLocksFromNow(): Promise<void> {
-    const expectsExpiry = this.#ranges.size > 0 || (this.#isLong && this.time.hasUnstagedExpiry);
+    const expectsExpiry =
+      this.#ranges.size > 0 || (this.#policy.isLong && this.time.hasUnstagedExpiry);
     const shards = expectsExpiry ? this.#oneBucketPerShard() : [];
     // A single shard has just reported its log time with the lock.
     if (shards.length > 1) await this.renew(shards);
-    this.time.onLocked(expectsExpiry);
+    this.time.onLocked(/* coversAllShards */ expectsExpiry);
   }
 
+  /** The locked buckets of one shard have the same token, so one of them can stand for the shard. */
   #oneBucketPerShard(): number[] {
     const byToken = new Map<string, number>();
     for (const [bucket, { token }] of this.#lockedBuckets) byToken.set(token, bucket);
@@ -446,7 +451,7 @@ export class LockingAttempt extends Attempt {
       sequence: this.#nextChunkSequence++,
       token: this.grantToken(chunk.bucket),
     }));
-    const [leaseMs, needsSpace] = [this.txn.leaseMs, this.#needsSpace || undefined];
+    const [leaseMs, needsSpace] = [this.txn.leaseMs, this.#diskSpace.needsSpace || undefined];
     await this.send({ kind: 'stage', id, leaseMs, needsSpace, items }, (answer, staged) => {
       if (answer === null) return void this.fail(CONFLICT);
       for (const { bucket } of staged) this.time.onLogTime(bucket, answer.logTime);
@@ -455,61 +460,19 @@ export class LockingAttempt extends Attempt {
     });
   }
 
-  #chooseStaging(): Staging {
-    if (this.#ignoresExpiry) return 'none';
-    const { staging } = this.txn;
-    // A long write is too costly to repeat, so it does not wait for its first `key-expired`.
-    return staging === 'none' && this.#isLong && this.#options.logsIntent ? 'expiring' : staging;
-  }
-
-  /**
-   * Logs chunks without writes, so that no reader sees a key expire that the handler has seen alive.
-   * Returns the items whose locks it has staged.
-   */
+  /** Stages the locks that must block readers, and returns their items. See staged-locks.ts. */
   async #stageLocks(items: readonly ReadItem[], results: readonly ReadItemResult[]) {
-    const staged = new Set<ReadItem>();
-    const chunks = new Map<number, ChunkDraft>();
-    for (const [i, item] of items.entries()) {
-      const { bucket, key } = item;
-      const { snapshot } = results[i] as ReadItemResult;
-      const blocksScansAt = this.time.planStaging(bucket, snapshot);
-      if (blocksScansAt === null) continue;
-      staged.add(item);
-      const chunk = chunks.get(bucket) ?? { bucket, keys: [], weight: 0, writes: NO_WRITES };
-      chunks.set(bucket, chunk);
-      chunk.keys.push(key);
-      chunk.weight = chunk.keys.length;
-      if (blocksScansAt < (chunk.firstKeyExpiry ?? Infinity))
-        chunk.firstKeyExpiry = blocksScansAt as EpochMs;
-    }
-    await this.stage([...chunks.values()]);
+    const { staged, chunks } = planStagedLocks(this.time, items, results);
+    await this.stage(chunks);
     return staged;
   }
 
   // Step 3: preparing or aborting.
 
-  /**
-   * Fails the attempt with `FULL` if its scripts add more than they free in the shards that are low on
-   * disk space, or if its writes do not fit. Call it before any write is staged or prepared.
-   */
+  /** Fails the attempt with `FULL` if the disks lack room. Call it before any write is staged or prepared. */
   checkGrowth(measure: () => Growth): void {
-    const disks = this.#diskSpace;
-    if (disks === null) return;
-    const growth = measure().filter(({ bucket }) => disks.has(bucket));
-    const diskOf = ({ bucket }: BucketGrowth) => must(disks.get(bucket), "a bucket's disk space");
-    const low = growth.filter((each) => diskOf(each).isLow);
-    // The shards may all be on the same nodes, so each one must have room for all the writes.
-    const neededBytes = neededDiskBytes(growth);
-    this.#needsSpace = neededBytes > 0;
-    const spareBytes = Math.min(...growth.map((each) => diskOf(each).spareBytes));
-    if (this.#isJudgedByWrites && isNetGrowth(low)) {
-      const { bucket } = must(low[0], 'a written bucket');
-      this.fail({ kind: 'failed', error: diskFullError(this.deps.routing, bucket) });
-    } else if (neededBytes > spareBytes) {
-      const [needed, spare] = [neededBytes, spareBytes].map((bytes) => Math.ceil(bytes / MIB));
-      const message = `the write needs ${needed} MiB of disk space, but only ${spare} MiB can be spared`;
-      this.fail({ kind: 'failed', error: new RkvError('FULL', message, { hint: 'rkv status' }) });
-    }
+    const error = this.#diskSpace.check(measure, this.deps.routing);
+    if (error !== null) this.fail({ kind: 'failed', error });
   }
 
   /** Releases the locks and drops the chunks of an attempt that has not begun to prepare. */
@@ -556,17 +519,39 @@ export class LockingAttempt extends Attempt {
     );
     const resolved = this.#resolve(items, votes);
 
+    const outcome = this.#conclude(votes, identity, result, hasWrites);
+    this.txn.request.trace?.enter(Phase.replication);
+    // Applying chunks takes long, and the client's next command would only wait for these keys.
+    if (this.#policy.isLong) await resolved;
+    return outcome;
+  }
+
+  /**
+   * Returns the outcome that the votes amount to, and releases the request ID unless a retry needs it.
+   *
+   * A refusal normally proves that the attempt has not committed. After a lost answer, it does not:
+   *
+   * 1. T1 prepares in the shards A and B, and so has committed. But B's answer is lost.
+   * 2. T1's lease ends. Recovery finds both intents, applies the writes, and then forgets T1.
+   * 3. T1's prepare is sent to B again. B has neither a grant nor an intent for it, and refuses.
+   *
+   * A retry under a new request ID would now apply the writes twice. So the outcome is `unknown`: the retry
+   * keeps the ID, and finds the reply that T1 has stored. An attempt without writes is safe to repeat.
+   *
+   * @param identity - Null if the attempt has logged no intent.
+   */
+  #conclude(
+    votes: Votes,
+    identity: InDoubt | null,
+    result: Execution['result'],
+    hasWrites: boolean,
+  ): Outcome {
     const refused = refusalOutcome(votes.refusals, identity?.requestId, this.#ranges.size > 0);
     let outcome: Outcome = refused ?? this.failure ?? { kind: 'committed', result };
-    // Even a refusal proves nothing after a lost answer: recovery may have committed the attempt and
-    // forgotten it before the prepare was sent again. Without writes, that makes no difference.
     if (identity && hasWrites && votes.hasLostAnswer && outcome.kind !== 'committed')
       outcome = { kind: 'unknown', identity };
     // An ID that an earlier try has left in doubt stays in use until some attempt commits.
     else if (outcome.kind === 'committed' || identity !== this.txn.identity) identity?.release();
-    this.txn.request.trace?.enter(Phase.replication);
-    // Applying chunks takes long, and the client's next command would only wait for these keys.
-    if (this.#isLong) await resolved;
     return outcome;
   }
 
@@ -594,7 +579,7 @@ export class LockingAttempt extends Attempt {
     const drafts = new Map<number, PrepareDraft>();
     for (const [bucket, { token, keyCount }] of this.#lockedBuckets) {
       // A long command's keys are in its chunks instead.
-      const weight = this.#isLong ? 0 : keyCount;
+      const weight = this.#policy.isLong ? 0 : keyCount;
       const validUntil = this.time.validUntil(bucket, hasWrites);
       drafts.set(bucket, { bucket, token, weight, validUntil, writes: [], replies: [] });
     }
