@@ -173,7 +173,7 @@ export class WaitQueues {
     string,
     { readonly queues: ReadonlySet<Queue>; waiterCount: number }
   >();
-  /** The scopes that `#queuesToCheck` has yet to finish. True if it must visit them from the start. */
+  /** The scopes that `#queuesToCheck` has yet to finish. True if a scope has changed since its pass began, and so needs another. */
   readonly #checking = new Map<CheckScope, boolean>();
   /** The queues whose key is known to be missing or of the right type. See `registerPacked`. */
   #wellTyped = new WeakSet<Queue>();
@@ -204,7 +204,7 @@ export class WaitQueues {
    *
    * Such a pop needs no demands, because it always waits to be woken. But it must fail with WRONGTYPE
    * if, say, one of its keys is a string, and no wake-up would tell it that. So it still reads the keys
-   * whose type the leader does not know. For the first waiter of a list, those are usually all keys.
+   * whose type the leader does not know. For the first waiter on these keys, that is usually all of them.
    * For later waiters there are usually none, because the queues have been checked by then.
    *
    * @returns The indexes of the conditions whose keys the pop must read.

@@ -76,7 +76,8 @@ export interface LockingOptions {
   readonly id: string;
   /**
    * Whether the prepare logs an intent and stores the reply. Otherwise it only confirms the grants. True for
-   * a write, and for a long read whose request ID another try may have used.
+   * a write. Also true for a long read at the start of a pipeline in doubt: an earlier try may have committed
+   * the pipeline's writes, and only a prepare under the same request ID finds that try's reply.
    */
   readonly logsIntent: boolean;
   /** How long the attempt may last. The locks of keys that expire later are not worth staging. */
@@ -391,10 +392,12 @@ export class LockingAttempt extends Attempt {
 
   /** Decides from when the locks on these keys count. Call it after `#recordKey`. */
   #lockStart(items: readonly ReadItem[], stagedCount = 0): LockStart {
-    // With all locks staged, readers must have been blocked since the attempt's time. A backdated
-    // lock did not block them.
+    // An ordinary lock exists only in the leader's memory, and blocks writers but not readers. A staged
+    // lock is in the log, and blocks both. An attempt that stages all its locks relies on no reader
+    // having seen its keys since its time. That would be false for the period by which a lock is backdated.
     if (this.#policy.staging === 'all') return 'now';
-    // Listed keys may expire, and `#countLocksFromNow` guards against that.
+    // Keys within the locked ranges were counted when those were locked. Any other lock of such an attempt
+    // is not backdated, because the listed keys may expire, and only `#countLocksFromNow` checks for that.
     if (this.#ranges.size > 0) return this.#ranges.coversKeys(items) ? 'range-lock' : 'now';
     return stagedCount === 0 && this.#mayBackdateLocks ? 'last-use' : 'now';
   }
@@ -591,7 +594,9 @@ export class LockingAttempt extends Attempt {
     const { resolver } = this.deps;
     const { id, logsIntent, progress } = this.#options;
     const buckets = items.map(({ bucket }) => bucket);
-    // A read has nothing to commit, and a refusal is final.
+    // A read has nothing to commit. After a refusal, the attempt can no longer commit. It may have done
+    // so earlier (see `#conclude`), but then this abort finds no intent to undo: recovery forgets an
+    // attempt only after it has applied the writes in every shard.
     if (!logsIntent || votes.refusals.length > 0) return resolver.abort(id, buckets);
     // A shard that has not answered may or may not have prepared, and only recovery can find out.
     if (this.failure !== null) return resolver.recover(id, buckets);

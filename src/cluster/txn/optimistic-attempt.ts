@@ -84,6 +84,7 @@ export class OptimisticAttempt extends Attempt {
     const [result] = answer ? this.#onAnswer(answer, items) : [];
     if (result === undefined) return null;
     if (access === 'acquire') {
+      // What the handler has read so far holds until `stableUntil`, when the first of it expires.
       this.time.onObserved(stableUntil);
       this.#onAcquired(items, [result]);
     }
@@ -157,7 +158,8 @@ export class OptimisticAttempt extends Attempt {
       { kind: 'read-keys', onLocked: 'wait', items },
       (answer, own) => results.add(own, this.#onAnswer(answer, own)),
       {
-        // Validation confirms the read later. A follower read must keep its own routing.
+        // Validation confirms the read later, so it needs no quorum now. A follower read keeps its mode,
+        // because the client has asked to spare the leader, which the other mode might choose.
         read: isLocal && read.kind !== 'follower' ? UNCONFIRMED : read,
         tryLocally: (part) =>
           (isLocal && this.localShard(part.items[0]?.bucket ?? 0)?.readNow(part)) || null,
@@ -253,6 +255,7 @@ export class OptimisticAttempt extends Attempt {
       // An expiry changes no revision, so a key that has expired may still have been alive at T.
       this.#unchanged.firstExpiry > this.time.now &&
       // The handler's time can be later than T, and a key may have changed in between.
+      // (`hasReadTime` means that the handler has asked for the time, as TTL does.)
       !source.hasReadTime
     );
   }
