@@ -309,7 +309,7 @@ export class ShardRequest {
   /**
    * See `ForwardRequest.asRead`. This must be decided anew for each try:
    *
-   * 1. Try 1 of an RPOP is delayed on its way to the leader, and this node sends try 2.
+   * 1. Try 1 of an RPOP to the leader is delayed, and this node sends try 2.
    * 2. Try 2 finds the list empty. Suppose that it leaves no record. The client gets nil.
    * 3. Another client pushes a job. Try 1 arrives and pops it, and no client receives it.
    *
