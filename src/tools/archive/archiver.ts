@@ -437,6 +437,8 @@ export class Archiver {
       await admin.backup.release(opened.manifest.id).catch(() => undefined);
       return this.#onFullFailed(toRkvError(thrown));
     }
+    // Pruning can find the backup, and verify it, before the destination's reply to the upload arrives.
+    if (chain.status === 'abandoned') return;
     chain.status = 'restorable';
     this.#fullSchedule.onStored(this.#chains.isSuccessor(chain));
     this.#maintenance.surveySoon();

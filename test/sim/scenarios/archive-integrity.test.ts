@@ -342,4 +342,33 @@ describe('the archiver', () => {
     expect(await h.findings()).toEqual([]);
     await h.archiver.stop();
   });
+
+  it('does not announce a full backup that was found damaged before its upload returned', async () => {
+    const { h, s } = await open({ fullEveryMs: 5000, retainMs: 0, verifyEveryMs: 1000 });
+    const { destination } = h;
+    // Chain 1 cannot be deleted, so each round of pruning looks for a chain that replaces it.
+    destination.beforeWrite = (name) => {
+      const isDeletion = name.startsWith('chain-000001/') && h.messages('full-backup').length > 1;
+      if (isDeletion) throw new RkvError('UNREACHABLE', 'refused');
+    };
+    // The destination stores the backup of chain 3, but its reply is late.
+    let reply = (): void => undefined;
+    const replace = destination.replace.bind(destination);
+    vi.spyOn(destination, 'replace').mockImplementation(async (name, data) => {
+      await replace(name, data);
+      if (name !== fullName(3)) return;
+      // The damage to chain 2 starts a round of pruning, which verifies chain 3.
+      for (const chain of [2, 3]) damage(h, fullName(chain));
+      await new Promise<void>((resolve) => {
+        reply = resolve;
+      });
+    });
+    await untilLogged(h, 'damaged', 2);
+    expect(h.messages('gap').at(-1)).toContain('chain 3 is damaged');
+    reply();
+    await untilLogged(h, 'full-backup', 3);
+    expect(h.messages('full-backup').at(-1)).toContain('c4p0');
+    await s.advance(1000);
+    await h.archiver.stop();
+  });
 });
