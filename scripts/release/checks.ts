@@ -28,8 +28,22 @@ const SEEDS = [
 
 const isProseOrCi = (path: string): boolean =>
   /\.md$|^(docs|\.github|scripts\/release)\//.test(path);
+
+/**
+ * Files that only some groups of checks use, besides `tiers` and `tarball`. Repairing a mutant, for
+ * example, does not repeat the fault scenarios.
+ */
+const TEST_TOOLS = [
+  { files: /^test\/long\//, usedBy: ['long'] },
+  { files: /^scripts\/mutants[./]|^test\/sim\/fixed-seeds\.ts$/, usedBy: ['mutants'] },
+  { files: /^scripts\/faults[./]/, usedBy: ['long', 'faults'] },
+  { files: /^scripts\/bench[./]/, usedBy: ['long', 'bench'] },
+];
+
+const isUnusedBy = (path: string, group: string): boolean =>
+  isProseOrCi(path) ||
+  TEST_TOOLS.some(({ files, usedBy }) => files.test(path) && !usedBy.includes(group));
 const isTest = (path: string): boolean => path.endsWith('.test.ts');
-const isProseCiOrTest = (path: string): boolean => isProseOrCi(path) || isTest(path);
 
 /** Calls `create` with the numbers from 1 to `count`. */
 const numbered = (count: number, create: (part: number) => Check): Check[] =>
@@ -65,7 +79,7 @@ const longTests = (): Check[] =>
     .map((file) => ({
       name: file.slice('test/'.length, -'.test.ts'.length),
       command: `npm run test:long -- ${file}`,
-      ignores: (path) => path !== file && isProseCiOrTest(path),
+      ignores: (path) => path !== file && (isTest(path) || isUnusedBy(path, 'long')),
     }));
 
 function mutants(): Check[] {
@@ -73,7 +87,7 @@ function mutants(): Check[] {
   return numbered(parts, (part) => ({
     name: `mutants/${part}`,
     command: `npm run mutants -- --part ${part}/${parts}`,
-    ignores: (path) => isProseOrCi(path) || path.startsWith('test/long/'),
+    ignores: (path) => isUnusedBy(path, 'mutants'),
   }));
 }
 
@@ -83,7 +97,7 @@ const seeds = (): Check[] =>
     return numbered(parts, (part) => ({
       name: `seeds/${kind}-${part}`,
       command: `npm run sim -- --seeds ${seedsPerPart} --from ${1 + (part - 1) * seedsPerPart}${focus}`,
-      ignores: isProseCiOrTest,
+      ignores: (path) => isTest(path) || isUnusedBy(path, 'seeds'),
     }));
   });
 
@@ -93,7 +107,7 @@ const faults = (): Check[] =>
     .map((scenario) => ({
       name: `faults/${scenario}`,
       command: `npm run faults -- --only ${scenario}`,
-      ignores: isProseCiOrTest,
+      ignores: (path) => isTest(path) || isUnusedBy(path, 'faults'),
     }));
 
 const benchmarks = (): Check[] =>
@@ -103,7 +117,7 @@ const benchmarks = (): Check[] =>
       name: `bench/${scenario}${name === undefined ? '' : `/${name}`}`,
       command: `npm run bench -- --only ${scenario} --rounds 1 ${flags}`.trimEnd(),
       minutes,
-      ignores: isProseCiOrTest,
+      ignores: (path) => isTest(path) || isUnusedBy(path, 'bench'),
     };
   });
 

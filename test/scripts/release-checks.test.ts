@@ -38,6 +38,17 @@ it('repeats a check after a change to the product, or to its own test', () => {
   }
 });
 
+it.each([
+  ['scripts/mutants/table.ts', ['mutants']],
+  ['scripts/faults.ts', ['long', 'faults']],
+  ['scripts/bench/stalls.ts', ['long', 'bench']],
+  ['test/long/deployment/debian.ts', ['long']],
+])('repeats only the groups that use %s, and those that check the whole tree', (path, users) => {
+  const repeated = checks.filter(({ ignores }) => !ignores?.(path));
+  const groups = new Set(repeated.map(({ name }) => name.split('/')[0]));
+  expect([...groups]).toEqual(['tiers', 'tarball', ...users]);
+});
+
 it('can run the mutants in parts that have each of them once', async () => {
   const list = (part: string) =>
     execa({
