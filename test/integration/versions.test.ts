@@ -199,4 +199,14 @@ it('starts a new cluster at the latest version, whose backup a held cluster refu
   await held.ended;
   await serve(3, 'raised');
   await waitFor('the cluster version to rise', async () => (await version()) === CURRENT + 1);
+  // The cluster could now hold the backup, but this build's commands might omit what they do not know.
+  for (const command of [
+    ['restore'],
+    ['restore-keys', '--existing', 'keep'],
+    ['restore-metadata', '--add-users'],
+  ])
+    expect(await backup(first, ...command, 'new.rkvb')).toMatchObject({
+      code: 7,
+      stderr: expect.stringContaining(`this rkv only supports up to ${CURRENT}`),
+    });
 });

@@ -22,6 +22,7 @@ import { type NodeState, openNodeState } from '../../storage/store/node-state.js
 import type { NodeStateHooks } from '../../storage/store/types.js';
 import { countCells } from '../../storage/tree/cells.js';
 import { appendEdit } from '../../storage/tree/tree.js';
+import { checkSupportedVersion } from '../backup/backup.js';
 import type { ReplayItem } from './point-changes.js';
 import type { Point, StoredMark } from './segment.js';
 
@@ -118,8 +119,10 @@ export class Replayer {
   /**
    * @param store - Empty, on disk or in memory. The caller closes it after the replayer.
    * @param full - The manifest of the chain's full backup.
+   * @throws {RkvError} `CONFLICT` if the backup is of a later release.
    */
   static async open(store: OrderedStore, full: BackupManifest): Promise<Replayer> {
+    checkSupportedVersion(full);
     const events = new StoreEvents();
     const node = await openNodeState({
       store,
@@ -168,7 +171,8 @@ export class Replayer {
   /**
    * Applies the next items of the chain.
    *
-   * @throws {RkvError} `CORRUPT` if a mark has counted a different number of keys.
+   * @throws {RkvError} `CORRUPT` if a mark has counted a different number of keys; `CONFLICT` if it
+   *   shows that the cluster was upgraded to a later release.
    */
   async apply(items: Iterable<ReplayItem>): Promise<void> {
     const step: Changes[] = [];
@@ -260,6 +264,7 @@ export class Replayer {
   }
 
   #passMark(mark: StoredMark): void {
+    checkSupportedVersion(mark);
     if (mark.keys !== this.size.keys) {
       const iso = ({ createdAt }: StoredMark): string => new Date(createdAt).toISOString();
       throw new RkvError(

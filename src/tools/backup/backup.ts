@@ -5,6 +5,7 @@ import {
   RESTORE_PROGRESS_KEY,
   revisionAfterRollback,
 } from '../../api/backup.js';
+import { SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
 import { MAX_USER_DATABASE, PROBE_DATABASE } from '../../api/limits.js';
 import type { AdminClient } from '../../client/admin.js';
 import {
@@ -167,11 +168,30 @@ async function* withScriptsLast(chunks: Chunks, libraries?: LibraryRestore): Chu
   }
 }
 
-/** @throws {RkvError} `CONFLICT` if a cluster of this version cannot hold the backup's data. */
+/**
+ * Refuses the data of a later release. A restore or a replay selects and re-encodes keys, so it would
+ * silently omit a kind of key that this build does not know.
+ *
+ * @throws {RkvError} `CONFLICT` if the data has a cluster version that this build does not support.
+ */
+export function checkSupportedVersion(manifest: Pick<BackupManifest, 'clusterVersion'>): void {
+  const { clusterVersion = 0 } = manifest;
+  if (clusterVersion <= SUPPORTED_VERSIONS.max) return;
+  throw new RkvError(
+    'CONFLICT',
+    `this backup has cluster version ${clusterVersion}, but this rkv only supports up to ${SUPPORTED_VERSIONS.max}`,
+    {
+      hint: 'run this command with the rkv release of the cluster that was backed up, or a later one',
+    },
+  );
+}
+
+/** @throws {RkvError} `CONFLICT` if a cluster of this version cannot hold the backup's data, or this build cannot restore it. */
 export function checkClusterVersion(manifest: BackupManifest, clusterVersion: number): void {
   const needed = manifest.clusterVersion ?? 0;
   if (needed > clusterVersion)
     throw new RkvError('CONFLICT', needsClusterVersion('this backup', needed, clusterVersion));
+  checkSupportedVersion(manifest);
 }
 
 /** A restore that has added a cluster's first users has also turned on access control. */

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { BackupManifest } from '../../../src/api/backup.js';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import type { UserRecord } from '../../../src/api/users.js';
 import { epochMs } from '../../../src/common/time.js';
 import type { DatabaseClear, KeyWrite } from '../../../src/kv/entry/types.js';
@@ -130,6 +131,16 @@ it('fails at a mark that counted other keys', async () => {
     code: 'CORRUPT',
     details: { hint: expect.stringContaining('--at 1970-01-01T00:00:01.000Z') },
   });
+});
+
+it('refuses a chain from the point at which a later release may have added to it', async () => {
+  const clusterVersion = SUPPORTED_VERSIONS.max + 1;
+  const refusal = { code: 'CONFLICT', message: expect.stringContaining(`${clusterVersion}`) };
+  const store = await openMemoryStore();
+  onTestFinished(() => store.close());
+  await expect(Replayer.open(store, { ...FULL, clusterVersion })).rejects.toMatchObject(refusal);
+  const upgraded = (await open()).apply([{ kind: 'mark', mark: { ...MARK, clusterVersion } }]);
+  await expect(upgraded).rejects.toMatchObject(refusal);
 });
 
 it('stops reading while the store is stalled, and fails when the store does', async () => {
