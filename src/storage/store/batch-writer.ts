@@ -98,7 +98,7 @@ export class BatchWriter {
   /** Makes all earlier writes durable, without blocking other writers. */
   async makeDurable(): Promise<void> {
     if (this.#failure) throw this.#failure.error;
-    await this.#options.store.makeDurable().catch((error: unknown) => this.#fail(error));
+    await this.#options.store.makeDurable().catch((error: unknown) => this.fail(error));
   }
 
   /** Resolves when all batches queued so far have finished. */
@@ -106,7 +106,8 @@ export class BatchWriter {
     return this.#tail;
   }
 
-  #fail(error: unknown): never {
+  /** Stops the writer for good, and throws `error`. Only the first failure goes to `onFatal`. */
+  fail(error: unknown): never {
     if (this.#failure === null) {
       this.#failure = { error };
       this.#options.onFatal(error);
@@ -132,7 +133,7 @@ export class BatchWriter {
     await debt.admit(tracked.bytes);
     const nextPrefix = prefixes.next;
     if (sync) this.#seal(tracked);
-    await batch.write({ sync }).catch((error: unknown) => this.#fail(error));
+    await batch.write({ sync }).catch((error: unknown) => this.fail(error));
     if (sync) prefixes.durable = Math.max(prefixes.durable, nextPrefix);
     // An unsynced batch holds new records, such as those of a snapshot, so it replaces nothing.
     if (sync) debt.onWritten(tracked.bucketBytes);

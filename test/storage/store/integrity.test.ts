@@ -254,6 +254,37 @@ describe('a write that fails', () => {
     expect(await get(shard, 'b')).toBe('2');
     await state.close();
   });
+
+  it('is also fatal if the batch of a flush cannot be filled', async () => {
+    const base = await openMemoryStore();
+    const outOfMemory = new RangeError('Array buffer allocation failed');
+    let failsNextBatch = false;
+    const store: OrderedStore = {
+      ...base,
+      batch() {
+        if (!failsNextBatch) return base.batch();
+        failsNextBatch = false;
+        return Object.assign(base.batch(), {
+          put() {
+            throw outOfMemory;
+          },
+        });
+      },
+    };
+    const hooks = recordingHooks();
+    const { state, shard } = await openShard({ store, hooks });
+    await state.flush();
+    const flushed = state.flushed(GROUP);
+    await put(shard, 'a', '1');
+    failsNextBatch = true;
+    await expect(state.flush()).rejects.toBe(outOfMemory);
+    // This flush would lack `a`, but would let the WAL discard its entry.
+    await put(shard, 'b', '2');
+    await expect(state.flush()).rejects.toBe(outOfMemory);
+    expect(state.flushed(GROUP)).toEqual(flushed);
+    expect(hooks.fatal).toEqual([outOfMemory]);
+    await state.close();
+  });
 });
 
 describe('on LevelDB', () => {

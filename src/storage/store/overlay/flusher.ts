@@ -158,10 +158,17 @@ export class Flusher {
     if (!this.#closed) this.flush().catch(() => undefined);
   }
 
+  /**
+   * Any error in a flush is fatal, and not only a failed write. Suppose that a flush seals key `a` at
+   * log index 10, and then cannot allocate its batch. The key is no longer on the dirty list, so the
+   * next flush would store index 11 without it, and the WAL would discard the only durable copy.
+   */
   #start(): Promise<void> {
-    const run = this.#run().finally(() => {
-      if (this.#running === run) this.#running = null;
-    });
+    const run = this.#run()
+      .catch((error: unknown) => this.#writer.fail(error))
+      .finally(() => {
+        if (this.#running === run) this.#running = null;
+      });
     this.#running = run;
     return run;
   }
