@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { BackupManifest } from '../../api/backup.js';
 import type { ChangeBatch } from '../../cluster/backup/change-record.js';
-import { readChunks } from '../../cluster/backup/read-chunks.js';
+import { isBackedUp, readChunks } from '../../cluster/backup/read-chunks.js';
 import { initialDescriptor } from '../../cluster/membership/initial-groups.js';
 import { must } from '../../common/assert.js';
 import { sleep, systemClock, yieldToEventLoop } from '../../common/clock.js';
@@ -78,6 +78,17 @@ class StoreEvents implements NodeStateHooks {
       this.#wake = resolve;
     });
   }
+}
+
+/**
+ * A cluster archives only the keys that its backups have. So any other key is one that a later release
+ * has added to both. It can precede the first mark with that release's cluster version.
+ */
+function checkKnownKeys({ writes }: Changes): void {
+  if (writes.every(isBackedUp)) return;
+  throw new RkvError('CONFLICT', 'this archive has internal keys of a later rkv release', {
+    hint: 'use the rkv release that wrote it',
+  });
 }
 
 /** The cluster's tree IDs derive from its revisions, and could collide with those of loaded trees. */
@@ -171,14 +182,15 @@ export class Replayer {
   /**
    * Applies the next items of the chain.
    *
-   * @throws {RkvError} `CORRUPT` if a mark has counted a different number of keys; `CONFLICT` if it
-   *   shows that the cluster was upgraded to a later release.
+   * @throws {RkvError} `CORRUPT` if a mark has counted a different number of keys; `CONFLICT` if an
+   *   item shows that the cluster was upgraded to a later release.
    */
   async apply(items: Iterable<ReplayItem>): Promise<void> {
     const step: Changes[] = [];
     let writes = 0;
     for (const item of items) {
       if (item.kind === 'batch') {
+        checkKnownKeys(item.batch);
         step.push(item.batch);
         for (const { tree } of item.batch.writes) writes += 1 + (tree?.edits.length ?? 0);
         this.#clusterRevision = Math.max(this.#clusterRevision, item.revision);

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { BackupManifest } from '../../../src/api/backup.js';
 import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
+import { PROBE_DATABASE } from '../../../src/api/limits.js';
 import type { UserRecord } from '../../../src/api/users.js';
 import { epochMs } from '../../../src/common/time.js';
 import type { DatabaseClear, KeyWrite } from '../../../src/kv/entry/types.js';
@@ -141,6 +142,13 @@ it('refuses a chain from the point at which a later release may have added to it
   await expect(Replayer.open(store, { ...FULL, clusterVersion })).rejects.toMatchObject(refusal);
   const upgraded = (await open()).apply([{ kind: 'mark', mark: { ...MARK, clusterVersion } }]);
   await expect(upgraded).rejects.toMatchObject(refusal);
+});
+
+it('refuses an internal key of a later release, even before a mark shows the upgrade', async () => {
+  const write = { ...set('new-kind-of-key'), database: PROBE_DATABASE };
+  await expect((await open()).apply([batch(8, [write])])).rejects.toMatchObject({
+    code: 'CONFLICT',
+  });
 });
 
 it('stops reading while the store is stalled, and fails when the store does', async () => {
