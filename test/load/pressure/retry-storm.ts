@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MAX_CLIENTS_ERROR } from '../../../src/redis/connection/client.js';
 import { RespClient } from '../../redis/support/resp-client.js';
 
 const POOL_SIZE = 4000;
@@ -72,6 +73,14 @@ export async function retryStorm(
 
   function onData(connection: PooledConnection, chunk: string): void {
     const reply = connection.reply + chunk;
+    // A closed connection counts toward a node's limit until its commands have been run or refused.
+    // So the storm can reach that limit with fewer open connections, if `ulimit -n` has lowered it.
+    if (reply === `-${MAX_CLIENTS_ERROR}\r\n`) {
+      figures.refused[second()]!++;
+      busy.delete(connection);
+      connection.socket.destroy();
+      return;
+    }
     const isComplete = steps[connection.step]![1].test(reply);
     connection.reply = isComplete ? '' : reply;
     if (!isComplete) return;
