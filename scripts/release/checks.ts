@@ -18,8 +18,7 @@ export const PART_MINUTES = 20;
 const MUTANTS_PER_PART = 10;
 const NIGHTLY_PARTS = 5;
 /** The simulator checks its coverage only in a part of at least `MIN_SEEDS_FOR_COVERAGE` seeds. */
-const SEEDS = [
-  { kind: 'ordinary', parts: 2, seedsPerPart: 500 },
+const FOCUSED_SEEDS = [
   { kind: 'transactions', parts: 2, seedsPerPart: 1000 },
   { kind: 'swarm', parts: 2, seedsPerPart: 1000 },
   { kind: 'latency', parts: 1, seedsPerPart: 300 },
@@ -91,15 +90,24 @@ function mutants(): Check[] {
   }));
 }
 
-const seeds = (): Check[] =>
-  SEEDS.flatMap(({ kind, parts, seedsPerPart }) => {
-    const focus = kind === 'ordinary' ? '' : ` --focus ${kind}`;
-    return numbered(parts, (part) => ({
+const ignoredBySeeds = (path: string): boolean => isTest(path) || isUnusedBy(path, 'seeds');
+
+const seeds = (): Check[] => [
+  {
+    name: 'seeds/ordinary',
+    // Its log ends with a new selection for test/sim/fixed-seeds.ts.
+    command: 'npm run sim -- --seeds 1000 --pick 191',
+    minutes: 30,
+    ignores: ignoredBySeeds,
+  },
+  ...FOCUSED_SEEDS.flatMap(({ kind, parts, seedsPerPart }) =>
+    numbered(parts, (part) => ({
       name: `seeds/${kind}-${part}`,
-      command: `npm run sim -- --seeds ${seedsPerPart} --from ${1 + (part - 1) * seedsPerPart}${focus}`,
-      ignores: (path) => isTest(path) || isUnusedBy(path, 'seeds'),
-    }));
-  });
+      command: `npm run sim -- --seeds ${seedsPerPart} --from ${1 + (part - 1) * seedsPerPart} --focus ${kind}`,
+      ignores: ignoredBySeeds,
+    })),
+  ),
+];
 
 const faults = (): Check[] =>
   outputLines('scripts/faults.ts', '--list')
