@@ -126,6 +126,20 @@ it('survives every other command that rewrites values', {
   expect(await send(0, ['info', 'keyspace'])).toContain(`db1:keys=${keys.length},`);
 });
 
+it('sets a TTL on every field of a large hash', {
+  tags: ['nightly'],
+  timeout: 600_000,
+}, async (test) => {
+  const cluster = await start(test, 'tmpfs', 1);
+  const fields = await fill((i, value) => ['hset', 'hash', `field:${i}`, value]);
+  await forAll(fields, (i) => ['hexpire', 'hash', 86_400, 'fields', 1, `field:${i}`]);
+  await expectNoExit(cluster);
+  const ttls = await Promise.all(
+    fields.map((i) => send(i, ['httl', 'hash', 'fields', 1, `field:${i}`])),
+  );
+  expect(ttls.flat().filter((ttl) => Number(ttl) <= 0)).toEqual([]);
+});
+
 it('refuses to copy a large collection, but removes from it', {
   tags: ['nightly'],
   timeout: 600_000,
