@@ -32,8 +32,9 @@ describe('a wall clock that jumps ahead', () => {
     await scenario.advance(50_000);
     scenario.reconnect(3);
     await scenario.converge();
-    await scenario.makeLeader(3);
     await scenario.advance(setAt + 56_000 - scenario.cluster.timeline.now);
+    // Not earlier, because the leadership would have returned to node 1 by now.
+    await scenario.makeLeader(3);
     expect(await scenario.get('k', scenario.node(3))).toBe('v');
     await scenario.converge();
   });

@@ -56,17 +56,21 @@ describe('a follower that gets a snapshot', () => {
     }));
 
   it('keeps it if the stream breaks while the WAL record is being written', async () => {
-    let broken = false;
+    let isWriting = false;
     const watcher = whenRecorded('onWrite', () => {
-      broken = true;
-      for (const id of [1, 2])
-        scenario.cluster.network.disconnect(nodeId(id), nodeId(3), 'scenario', 0);
+      isWriting = true;
+      Object.assign(scenario.node(3).disk.faults, { minLatencyMs: 500, maxLatencyMs: 500 });
     });
     const scenario = await Scenario.open({ options, watcher });
     const values = Array.from({ length: 5 }, (_, i) => `value ${i} `.repeat(60));
     await makeNode3Lag(scenario, values);
-    await scenario.start(3);
-    await scenario.until('the stream has been broken', () => broken);
+    scenario.node(3).start();
+    await scenario.until('the record is being written', () => isWriting);
+    await scenario.advance(10);
+    // Only that write is slow, so a wrong deletion of the data would finish before the installation.
+    Object.assign(scenario.node(3).disk.faults, { minLatencyMs: 0.1, maxLatencyMs: 0.4 });
+    for (const id of [1, 2])
+      scenario.cluster.network.disconnect(nodeId(id), nodeId(3), 'scenario', 0);
     await scenario.converge();
     for (const [i, value] of values.entries()) {
       expect(await scenario.get(`k${i}`, scenario.node(3))).toBe(value);
