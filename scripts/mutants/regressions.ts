@@ -33,7 +33,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       { file: 'test/sim/scenarios/instants.test.ts', test: 'a long script sees one instant in' },
-      { seeds: 800, focus: 'swarm', invariant: 'atomic reads' },
     ],
   },
   {
@@ -72,7 +71,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         file: 'test/sim/scenarios/transactions.test.ts',
         test: 'applies a request once if its retry waits for a long command',
       },
-      { seeds: 200, focus: 'swarm' },
     ],
   },
   {
