@@ -13,6 +13,7 @@ import { execa } from 'execa';
 import { TempCluster } from './lib/cluster.js';
 import { exitWithUsage, parseOptions } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
+import { waitFor } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { checkConsumers } from './release/consumers.js';
 
@@ -104,7 +105,9 @@ async function useCluster(scope: Scope, root: string): Promise<void> {
   console.log('Ran a script on three nodes');
 
   await source.rkv('shard', 'split', '2');
-  assert.equal((await source.status()).shards.length, 2);
+  // `rkv status` exits with 5 until the new shard has elected its first leader.
+  const { shards } = await waitFor('a leader for each shard', () => source.status());
+  assert.equal(shards.length, 2);
   await expectKeys(source);
   console.log('Split the shard');
 
