@@ -36,6 +36,17 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'regression: a scan sees a key expire under a newer intent',
+    edits: [
+      {
+        file: 'src/kv/reader.ts',
+        find: 'this.#locksExpiredKey(lock, now)',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [{ file: 'test/sim/scenarios/transactions.test.ts', test: 'saves from expiry' }],
+  },
+  {
     name: 'regression: a listed key may expire before the prepare',
     edits: [
       {

@@ -35,6 +35,7 @@ import {
   type ReadItemResult,
   type ShardWork,
 } from './operation.js';
+import { fromKeyId, keyIdBucket, type LockScope } from './participant/intent.js';
 import { isEmptyScope } from './participant/lock-scope.js';
 import { readItems } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
@@ -171,11 +172,13 @@ export class Reader {
     if (!isCount && this.#isRestoring(buckets)) return Promise.reject(replyError(RESTORING.reply));
     if (waitsForLocks(read)) {
       const table = this.#shard.locks;
-      // Newer locks belong to transactions that had not committed when the read began.
-      const held = time.hasWaitedForLocks ? [] : table.all();
       const now = Math.max(time.now, state.descriptor.clusterTime);
-      const locks = held
+      const locks = table
+        .all()
         .filter((lock) => lock.state !== 'chunk' && !isEmptyScope(lock))
+        // After one wait, the remaining intents are newer than the read, which may therefore ignore
+        // them unless they lock an expired key. DBSIZE counts expired keys too.
+        .filter((lock) => !time.hasWaitedForLocks || (!isCount && this.#locksExpiredKey(lock, now)))
         .concat(table.chunkedIntents(), table.locksOnExpiredKeys(now));
       if (locks.length > 0) return { kind: 'locked', locks };
     }
@@ -206,6 +209,28 @@ export class Reader {
     return readInitialState(state, watches, query, buckets, SCAN_LIMITS).then((page) =>
       completed(read, page),
     );
+  }
+
+  /**
+   * Whether one of the lock's keys has expired by `now`. A scan must wait for such an intent,
+   * even if the intent is newer than the scan. Otherwise:
+   *
+   * 1. The scan waits for transaction A. Key `k` is about to expire.
+   * 2. Transaction B prepares `PERSIST k`, and then the old expiry of `k` passes.
+   * 3. A ends. The scan ignores B, and omits `k` as expired.
+   * 4. B commits. So `k` has existed all the time, but the scan has missed it.
+   *
+   * A shared key counts too, because a scan that sees it expire must also see B's writes. So does a
+   * cold key, whose expiry is unknown. A range does not: B cannot renew a key through it, and range
+   * locks can overlap without a pause, which would starve the scan.
+   *
+   * @see docs/internals/transactions.md#time-and-expiry, rule 3
+   */
+  #locksExpiredKey({ keys, sharedKeys }: LockScope, now: number): boolean {
+    return [...keys, ...sharedKeys].some((id) => {
+      const meta = this.#state.tryMeta(fromKeyId(keyIdBucket(id), id));
+      return meta === undefined || (meta?.expiresAt ?? Infinity) <= now;
+    });
   }
 
   #readKeyspace(

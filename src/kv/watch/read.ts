@@ -114,7 +114,10 @@ export async function readInitialState(
   limits: ScanLimits,
 ): Promise<HistoryPage | null> {
   const { database, key, isPrefix } = parseSelector(request.selector);
-  let { revision, clusterTime } = state.descriptor;
+  // The caller has waited for the locks on keys that have expired by now. A key that expires while the
+  // scan is queued is still listed, because a transaction may have renewed it meanwhile.
+  const { clusterTime } = state.descriptor;
+  let { revision } = state.descriptor;
   const scanned = await state.scan({
     database,
     buckets,
@@ -126,7 +129,7 @@ export async function readInitialState(
     budgetMs: limits.budgetMs,
     keysOnly: false,
     onSnapshot() {
-      ({ revision, clusterTime } = state.descriptor);
+      ({ revision } = state.descriptor);
     },
   });
   const page = readHistory(history, request, buckets, revision);

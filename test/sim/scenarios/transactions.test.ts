@@ -378,6 +378,51 @@ it('hides the expiry of a key that a transaction has read until its writes are v
   expect(await scenario.awaitReply(late)).toBe('0');
 });
 
+/**
+ * Starts a transaction on node 1 that prepares `write` in the shard of `a`, and is held up in another
+ * shard. The returned function lets it finish, and resolves to its reply.
+ */
+async function prepareHalf(scenario: Scenario, otherShard: number, write: Command) {
+  const resume = holdBack(scenario, 1, otherShard, 'prepare');
+  const commands = [command('incr', KEYS[otherShard - 1]!), write];
+  const attempt = scenario.send(buildExec(commands), scenario.node(1));
+  await scenario.advance(50);
+  return () => {
+    resume();
+    return scenario.awaitReply(attempt);
+  };
+}
+
+it('lists a key that a newer transaction saves from expiry while the scan waits', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await scenario.execute(command('pexpire', 'a', '300'));
+  const commitOlder = await prepareHalf(scenario, 1, command('incr', '{a}other'));
+  const scan = scenario.send(command('rkv.scan', 'a', 'b', 'keysonly'), scenario.node(1));
+  await scenario.advance(50);
+  const commitNewer = await prepareHalf(scenario, 2, command('persist', 'a'));
+  await scenario.advance(300);
+  expect(scan.reply).toBeUndefined();
+
+  expect(await commitOlder()).toBe('2,1');
+  await scenario.advance(100);
+  expect(await commitNewer()).toBe('2,1');
+  expect((await scenario.awaitReply(scan))?.split(',')).toContain('a');
+});
+
+it('does not hold up a scan for a newer transaction whose keys have not expired', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await scenario.execute(command('pexpire', 'a', '60000'));
+  const commitOlder = await prepareHalf(scenario, 1, command('incr', '{a}other'));
+  const scan = scenario.send(command('rkv.scan', 'a', 'b', 'keysonly'), scenario.node(1));
+  await scenario.advance(50);
+  await prepareHalf(scenario, 2, command('mset', 'a', '2', '{a}missing', '2'));
+  await commitOlder();
+  await scenario.advance(100);
+  expect(scan.reply).toBeDefined();
+});
+
 it('does not keep a lock across a term', async () => {
   const scenario = await open();
   await scenario.makeLeader(1);
