@@ -1,6 +1,6 @@
 /**
- * What nodes ask of a shard for their own purposes: cross-shard transactions, restores and
- * watches. Like etcd's `InternalRaftRequest`, they form one union. They are routed, queued and retried
+ * What nodes ask of a shard for their own purposes: cross-shard transactions, restores, watches
+ * and searches. Like etcd's `InternalRaftRequest`, they form one union. They are routed, queued and retried
  * like requests, but are not in the command table, so no client can name them.
  *
  * Every operation is idempotent.
@@ -10,16 +10,20 @@
 
 import type { Result, ScanReply, WalkReply } from '../api/reply.js';
 import type { RequestId } from '../api/request.js';
+import type { IndexStats } from '../api/search.js';
+import type { ByteKey } from '../common/bytes.js';
 import type { ErrorCode } from '../common/errors.js';
 import type { EpochMs } from '../common/time.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import type { Revision } from '../shard/ids.js';
+import type { IndexDefinition } from '../storage/store/index/types.js';
 import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions, WalkOptions } from './commands/keyspace.js';
 import type { ListedExpiries } from './expiry-filter.js';
 import type { Absence, SourceKey } from './handler/source.js';
 import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './participant/intent.js';
 import type { Request } from './request.js';
+import type { SearchResult } from './search/types.js';
 import type { HistoryPage, HistoryQuery } from './watch/records.js';
 import type { SelectorId } from './watch/selector.js';
 
@@ -94,6 +98,25 @@ export type ImportId = number;
  * Lock operations carry it between nodes in this form.
  */
 export type RestoreRole = 'reader' | 'writer' | ImportId;
+
+/** What the operations on a secondary index have in common. */
+interface IndexRead {
+  readonly index: IndexDefinition;
+  /** The revision of the catalog from which the sender has `index`. The catalog's shard checks it. */
+  readonly catalogRevision: number;
+  /** Users share a node's search capacity fairly. Absent for the default user and the node. */
+  readonly user?: string | undefined;
+  readonly buckets: BucketRange;
+}
+
+export type IndexOutcome<Value> =
+  | { readonly outcome: 'ok'; readonly value: Value }
+  /** The catalog has changed. The sender must read it again. */
+  | { readonly outcome: 'stale-catalog' }
+  /** The replica has waited briefly, but is still filling the index, or has a backlog of changed keys. */
+  | { readonly outcome: 'not-ready'; readonly stats: IndexStats }
+  /** The query has exceeded a limit, so another try would not help. `message` has no `ERR` prefix. */
+  | { readonly outcome: 'failed'; readonly code: ErrorCode; readonly message: string };
 
 /** An operation has either `items` or `buckets`, by which the sender divides it among the shards. */
 export type Operation =
@@ -209,7 +232,13 @@ export type Operation =
       readonly buckets: BucketRange;
     }
   /** Reads events, and a page of the initial state if some is left. Only the latter waits for locks. */
-  | { readonly kind: 'watch-read'; readonly query: HistoryQuery; readonly buckets: BucketRange };
+  | { readonly kind: 'watch-read'; readonly query: HistoryQuery; readonly buckets: BucketRange }
+  /** `args` are those of FT.SEARCH after the index's name. The sender has checked them. */
+  | ({ readonly kind: 'search'; readonly args: readonly Uint8Array[] } & IndexRead)
+  /** Counts the documents exactly, for FT.INFO. */
+  | ({ readonly kind: 'index-info' } & IndexRead)
+  /** Lists up to `limit` indexed documents, for FT.DROPINDEX with DD. */
+  | ({ readonly kind: 'index-keys'; readonly limit: number } & IndexRead);
 
 /** What one shard responds to each kind of operation. */
 export interface OperationResults {
@@ -261,6 +290,19 @@ export interface OperationResults {
   'watch-register': BucketRange & { readonly revision: number; readonly logTime: number };
   /** Null if events after the requested position may be missing. */
   'watch-read': HistoryPage | null;
+  search: IndexOutcome<SearchResult>;
+  /** With `not-ready`, `documents` is an upper bound, since some clients name new keys after it. */
+  'index-info': IndexOutcome<
+    IndexStats & {
+      /** One of the documents that could not be indexed. */
+      readonly lastFailure: { readonly key: ByteKey; readonly reason: string } | null;
+    }
+  >;
+  'index-keys': IndexOutcome<{
+    readonly keys: readonly { readonly key: ByteKey; readonly revision: Revision }[];
+    /** The first bucket that may have further documents, or null if all are listed. */
+    readonly nextBucket: number | null;
+  }>;
 }
 
 export type OperationKind = Operation['kind'];
@@ -283,6 +325,9 @@ const IS_WRITE = {
   'restore-end': true,
   'watch-register': true,
   'watch-read': false,
+  search: false,
+  'index-info': false,
+  'index-keys': false,
 } as const satisfies Record<OperationKind, boolean>;
 
 export const isOperationKind = (kind: string): boolean => Object.hasOwn(IS_WRITE, kind);

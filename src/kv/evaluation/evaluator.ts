@@ -506,6 +506,9 @@ export class Evaluator {
       case 'walk-keys':
       case 'count-keys':
       case 'watch-read':
+      case 'search':
+      case 'index-info':
+      case 'index-keys':
         return refused('NOT_ALLOWED');
       default:
         return unreachable(operation);

@@ -1,0 +1,34 @@
+/** Limits of secondary indexes, and what the status reports about them. */
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+/** Every node keeps the whole catalog in memory, and a query carries its index's definition. */
+export const MAX_INDEXES = 64;
+export const MAX_CATALOG_BYTES = 128 * KIB;
+
+/** A document whose terms and values exceed this in one index is counted as a failure instead. */
+export const MAX_ROW_BYTES = 1 * MIB;
+/** A term is part of a store key. The analyzer shortens longer ones. */
+export const MAX_TERM_BYTES = 256;
+
+/** The largest `offset + count` of LIMIT, and the largest `k` of KNN. */
+export const MAX_SEARCH_RESULTS = 10_000;
+/** What one query may hold in one shard: candidates, the best matches, and their documents. */
+export const MAX_SEARCH_MEMORY_BYTES = 32 * MIB;
+
+/** The state of one index in some buckets. All fields add up across shards. */
+export interface IndexStats {
+  readonly documents: number;
+  /** Documents that could not be indexed, and that no query finds. */
+  readonly failures: number;
+  /** The number of postings, which is the number of distinct terms summed over the documents. */
+  readonly postings: number;
+  /** The size of the rows and postings before compression. */
+  readonly bytes: number;
+  readonly buckets: number;
+  /** The buckets whose backfill has finished. The index answers queries once all have. */
+  readonly readyBuckets: number;
+  /** Keys that have changed since they were indexed. Queries evaluate these directly. */
+  readonly pendingKeys: number;
+}
