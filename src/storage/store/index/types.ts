@@ -1,6 +1,10 @@
 /** What the store needs to know about secondary indexes. Schemas and queries are in `src/kv/search`. */
 
 import type { ByteKey } from '../../../common/bytes.js';
+import type { Steps } from '../../../common/steps.js';
+import type { TreeRoot } from '../../tree/page.js';
+import type { PageView, StoredTree } from '../pages/page-store.js';
+import type { KeyMeta } from '../types.js';
 
 /** A 48-bit hash of a definition and its creation. An index that is created again gets another. */
 export type IndexId = number;
@@ -34,3 +38,42 @@ export interface AnalysisFailure {
 
 /** The terms with `from <= term < to`, compared as byte strings. One term `t` is `[t, t + '\0']`. */
 export type TermRange = readonly [from: ByteKey, to: ByteKey];
+
+/** A key's record, and the means to read its tree. */
+export interface StoredDocument {
+  readonly key: ByteKey;
+  readonly meta: KeyMeta;
+  readonly tree: StoredTree;
+  readonly root: TreeRoot;
+  readonly view: PageView;
+}
+
+/**
+ * Reads what an index needs of a document, and resolves to the steps that analyze it. Only the
+ * reading may fail. The result must depend on nothing but the two arguments.
+ */
+export type Analyzer = (
+  definition: IndexDefinition,
+  document: StoredDocument,
+) => Promise<Steps<Analysis | AnalysisFailure>>;
+
+/** The sizes at which the indexer changes its behavior. Tests lower them. */
+export interface IndexLimits {
+  /** The most documents that one batch indexes, and a quarter of the records that one deletes. */
+  readonly stepDocuments: number;
+  /** The memory for the marks of all indexes on the node. Further markers are only on disk. */
+  readonly markMemoryBytes: number;
+  /** Above this `backlogBytes`, a leader delays writes to the index's keys. */
+  readonly delayWritesBytes: number;
+  /** Above this `backlogBytes`, queries wait for the indexer instead of analyzing the documents. */
+  readonly delayQueriesBytes: number;
+}
+
+const MIB = 1024 * 1024;
+
+export const DEFAULT_INDEX_LIMITS: IndexLimits = {
+  stepDocuments: 2048,
+  markMemoryBytes: 24 * MIB,
+  delayWritesBytes: 12 * MIB,
+  delayQueriesBytes: 48 * MIB,
+};

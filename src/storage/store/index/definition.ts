@@ -1,0 +1,30 @@
+/** The encoding of an index's definition, which the catalog, backups and the store share. */
+
+import { type ByteKey, copyBytes } from '../../../common/bytes.js';
+import { byte, bytes, decode, encode, list, struct, text, uint } from '../../layout.js';
+import type { IndexDefinition } from './types.js';
+
+const DEFINITION = struct<IndexDefinition>({
+  id: uint(),
+  name: text,
+  keyType: byte,
+  prefixes: list(text),
+  args: list(bytes),
+});
+
+export const encodeDefinition = (definition: IndexDefinition): Buffer =>
+  encode(DEFINITION, definition);
+
+/**
+ * The result does not refer to `encoded`.
+ *
+ * @throws {MalformedRecord}
+ */
+export const decodeDefinition = (encoded: Uint8Array): IndexDefinition =>
+  decode(DEFINITION, copyBytes(encoded));
+
+/** Whether a key of database 0 starts with one of the index's prefixes. */
+export function hasIndexedPrefix({ prefixes }: IndexDefinition, key: ByteKey): boolean {
+  for (const prefix of prefixes) if (key.startsWith(prefix)) return true;
+  return false;
+}
