@@ -22,11 +22,14 @@
  * of a data directory before its bootstrap.
  */
 export const INITIAL_CLUSTER_VERSION = 13;
-const MAX_CLUSTER_VERSION = 13;
+const MAX_CLUSTER_VERSION = 14;
 /** The range of cluster versions that this build supports. Data directories and peers outside it are refused. */
 export const SUPPORTED_VERSIONS = { min: INITIAL_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
 
-// There are no gates yet. The first one starts the section of version 14, and has this form:
-//
-//   /** What the gate holds back. */
-//   export const SOME_FEATURE_CLUSTER_VERSION = 14;
+// Version 14, which 1.1.0 introduces.
+
+/**
+ * Secondary indexes: the catalog's key, index records in the store and in snapshots, the operations
+ * that read an index, and ACL rules that name `@search` or an `FT.*` command.
+ */
+export const SEARCH_CLUSTER_VERSION = 14;
