@@ -186,9 +186,13 @@ export type DocumentContent =
   | { readonly kind: 'json'; readonly text: Uint8Array }
   | { readonly kind: 'hash'; readonly fields: ReadonlyMap<ByteKey, Uint8Array> };
 
-export interface IndexedDocument extends Analysis {
+/** All that a query must keep of a document to read it later. */
+export interface DocumentRef {
+  readonly bucket: number;
   readonly key: ByteKey;
 }
+
+export interface IndexedDocument extends DocumentRef, Analysis {}
 
 /** A document satisfies a clause if it has a term in any of the ranges. */
 export type Clause = readonly TermRange[];
@@ -203,6 +207,7 @@ export interface IndexSource {
    * so `visit` must test each. Without clauses it visits all documents.
    *
    * @param visit - Must take well under a millisecond, or else return the steps that finish its work.
+   *   Those end before the next document is visited.
    */
   scan(
     clauses: readonly Clause[],
@@ -218,7 +223,7 @@ export interface IndexSource {
    * @param hashFields - The fields to read of a hash, or null for all.
    */
   read(
-    documents: readonly IndexedDocument[],
+    documents: readonly DocumentRef[],
     hashFields: readonly ByteKey[] | null,
     visit: (content: DocumentContent, position: number) => Steps | undefined,
   ): Promise<void>;
