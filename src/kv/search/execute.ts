@@ -112,7 +112,7 @@ class Collector {
   }
 
   *visit(document: IndexedDocument): Steps {
-    const { bucket, key } = document;
+    const { bucket, key, crc } = document;
     const { knn, limit } = this.#search;
     if (this.#keys !== null && !this.#keys.has(key)) return;
     const row = new Row(document);
@@ -136,6 +136,7 @@ class Collector {
 
     const match: Match = {
       bucket,
+      crc,
       key,
       score: this.#scoreFactor === 0 ? 0 : score * this.#scoreFactor,
       sortKey: this.#sortKey(row, distances),

@@ -190,6 +190,8 @@ export type DocumentContent =
 export interface DocumentRef {
   readonly bucket: number;
   readonly key: ByteKey;
+  /** The checksum of the version that was indexed. */
+  readonly crc: number;
 }
 
 export interface IndexedDocument extends DocumentRef, Analysis {}
