@@ -28,6 +28,10 @@ export const SLICE_MS = {
   pointReads: 20,
   /** Building a LevelDB batch, for a flush or a received snapshot. */
   storeWrites: 1,
+  /** Analyzing documents for secondary indexes, and building their batches. */
+  indexing: 5,
+  /** One turn of one search. The searches of a node take turns. */
+  search: 2,
   /** Verifying and encoding the records of one outgoing snapshot. */
   snapshot: 5,
   /** Applying entries to an application's own state machine (`rkv/runtime`). */
@@ -81,6 +85,39 @@ export async function forEachYielding<Item, Context>(
 
 /** A computation that yields wherever it may be suspended. */
 export type Steps<T = void> = Generator<void, T, undefined>;
+
+/**
+ * Time-slices a task that alternates between steps and asynchronous reads. Only the time in its steps
+ * counts, and it carries over from one `run` to the next. One task at a time may use a slicer.
+ */
+export class Slicer {
+  readonly #clock: Pick<Clock, 'monotonic'>;
+  readonly #budgetMs: number;
+  readonly #pause: () => Promise<void>;
+  #spentMs = 0;
+
+  /** @param pause - Resolves when the task may run again. If it rejects, so does `run`. */
+  constructor(clock: Clock, budgetMs: number, pause = () => yieldToEventLoop(clock)) {
+    this.#clock = clock;
+    this.#budgetMs = budgetMs;
+    this.#pause = pause;
+  }
+
+  async run<T>(steps: Steps<T>): Promise<T> {
+    for (let last = this.#clock.monotonic(); ; ) {
+      const step = steps.next();
+      const now = this.#clock.monotonic();
+      this.#spentMs += now - last;
+      last = now;
+      if (this.#spentMs >= this.#budgetMs) {
+        await this.#pause();
+        this.#spentMs = 0;
+        last = this.#clock.monotonic();
+      }
+      if (step.done) return step.value;
+    }
+  }
+}
 
 /** The part of the node's request scheduler that the layers below the servers use. */
 export interface StepRunner {

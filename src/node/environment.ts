@@ -40,6 +40,7 @@ import { openMemoryStore } from '../storage/engine/memory-store.js';
 import type { OrderedStore } from '../storage/engine/ordered-store.js';
 import { type DamagedStore, lockDamagedStore } from '../storage/engine/store-lock.js';
 import { FileMonitor, type FileMonitorOptions } from '../storage/file-monitor.js';
+import type { IndexLimits } from '../storage/store/index/types.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';
 import type { Log } from '../storage/wal/log.js';
 import { readCpuQuota } from './health/cpu-quota.js';
@@ -109,6 +110,8 @@ export interface Environment {
   startCommandWorker(memoryBytes: number): CommandWorker;
   /** Records deleted per store cleanup batch. The default suits a real disk. */
   readonly cleanupBatchRecords?: number;
+  /** See `NodeStateOptions.indexLimits`. */
+  readonly indexLimits?: Partial<IndexLimits>;
   /** See `NodeStateOptions.syncReadBudgetMs`. */
   readonly syncReadBudgetMs?: number;
   /** Absent if the environment does not support Redis clients. */

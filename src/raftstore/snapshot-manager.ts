@@ -164,7 +164,8 @@ export class SnapshotManager {
         indexTerm: descriptor.applied.term,
         formatVersion: descriptor.formatVersion,
         descriptor: encodeDescriptor(descriptor),
-        dataBytes: replica.stateMachine?.state.counts().bytes ?? 0,
+        dataBytes:
+          (replica.stateMachine?.state.counts().bytes ?? 0) + store.indexes.bytes(descriptor),
         ...(hasRatio && { compressionRatio: store.compressionRatio }),
       };
       const chunks = this.#meterChunks(group, to, node, this.#watchReads(replica, outgoing.chunks));

@@ -62,6 +62,7 @@ export interface DiskLimits {
 
 export const BALLAST_NAME = 'ballast';
 const MIB = 1024 * 1024;
+const AMPLE_FACTOR = 1.5;
 const MIN_AUTO_RESERVE_BYTES = 256 * MIB;
 /**
  * Rewritten values collect in the reserve until a pass over the store compacts them away. If a large
@@ -167,6 +168,11 @@ export class DiskSpaceMonitor {
   /** How much clients may still write, even for a moment, as of the last check. */
   get spareBytes(): number {
     return Math.max(0, this.freeBytes - SPARE_FACTOR * this.#limits.workingBytes);
+  }
+
+  /** Whether work that can wait may take space, as of the last check. It must stay well above the reserve. */
+  get hasAmpleSpace(): boolean {
+    return this.level === 'ok' && this.freeBytes >= AMPLE_FACTOR * this.reserveBytes;
   }
 
   /**
@@ -290,12 +296,16 @@ export class DiskSpaceMonitor {
 }
 
 /** The part of `DiskSpaceMonitor` that the store uses. */
-export type DiskSpace = Pick<DiskSpaceMonitor, 'level' | 'spareBytes' | 'check' | 'makeRoom'>;
+export type DiskSpace = Pick<
+  DiskSpaceMonitor,
+  'level' | 'spareBytes' | 'hasAmpleSpace' | 'check' | 'makeRoom'
+>;
 
 /** For a store whose disk is not monitored. */
 export const UNLIMITED_SPACE: DiskSpace = {
   level: 'ok',
   spareBytes: Number.POSITIVE_INFINITY,
+  hasAmpleSpace: true,
   check: async () => 'ok',
   makeRoom: async () => undefined,
 };

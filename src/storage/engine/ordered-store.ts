@@ -125,7 +125,7 @@ export async function* readPages(
 
 /** Reads one page of up to `count` records. It is empty only if the range is. */
 export async function readFirstPage(
-  store: OrderedStore,
+  store: OrderedStore | StoreSnapshot,
   range: StoreRange,
   count: number,
 ): Promise<StorePage> {

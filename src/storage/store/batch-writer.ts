@@ -10,7 +10,14 @@ import { putUint56 } from '../../common/integers.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { BatchBuilder, OrderedStore } from '../engine/ordered-store.js';
 import type { BatchHistory } from './batch-history.js';
-import { bucketOfKey, NODE_RECORDS, nodeKey, TABLE_CODES, tableOfKey } from './encoding/keys.js';
+import {
+  bucketOfKey,
+  INDEX_BUCKET,
+  NODE_RECORDS,
+  nodeKey,
+  TABLE_CODES,
+  tableOfKey,
+} from './encoding/keys.js';
 import { encodeRecord } from './encoding/records.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { RecordCache } from './read/record-cache.js';
@@ -179,8 +186,11 @@ function encodeUint56s(...numbers: number[]): Buffer {
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
 class TrackedBatch implements BatchBuilder {
   bytes = 0;
-  /** `bytes` by bucket. Node-level records, which are few and small, may be left out. */
-  readonly bucketBytes = new Float64Array(BUCKETS);
+  /**
+   * `bytes` by bucket, followed by those of index records. Node-level records, which are few and small,
+   * may be left out.
+   */
+  readonly bucketBytes = new Float64Array(BUCKETS + 1);
   /** The changes to table `keys`, in order. A null value is a deletion. */
   readonly keyRecords: { readonly key: Uint8Array; readonly value: Uint8Array | null }[] = [];
   readonly #batch: BatchBuilder;
@@ -208,5 +218,6 @@ class TrackedBatch implements BatchBuilder {
     this.bytes += bytes;
     const bucket = bucketOfKey(key);
     if (bucket < BUCKETS) (this.bucketBytes[bucket] as number) += bytes;
+    else if (bucket === INDEX_BUCKET) (this.bucketBytes[BUCKETS] as number) += bytes;
   }
 }

@@ -100,7 +100,12 @@ export class BucketCounters {
   /** Whether a stored key with this revision has been removed by FLUSHDB. */
   isCleared(bucket: number, database: number, revision: number): boolean {
     if (this.cleared.size === 0) return false;
-    return revision <= (this.cleared.get(countIndex(bucket, database)) ?? -1);
+    return revision <= this.clearedUpTo(bucket, database);
+  }
+
+  /** The highest revision that FLUSHDB has removed, or -1 if none of those keys is still stored. */
+  clearedUpTo(bucket: number, database: number): number {
+    return this.cleared.get(countIndex(bucket, database)) ?? -1;
   }
 
   /**

@@ -6,7 +6,7 @@
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { SLICE_MS } from '../../common/steps.js';
+import { SLICE_MS, Slicer } from '../../common/steps.js';
 import type { EntryId } from '../../raft/types.js';
 import type { Descriptor, Span } from '../../shard/descriptor.js';
 import {
@@ -35,6 +35,10 @@ import { PageGc } from './gc/page-gc.js';
 import { ReaderTracker } from './gc/reader-tracker.js';
 import { Reclaimer } from './gc/reclaimer.js';
 import { SpanGc } from './gc/span-gc.js';
+import { IndexStore } from './index/index-store.js';
+import { scrubIndexes } from './index/scrub.js';
+import { SegmentTable } from './index/segment-table.js';
+import { type Analyzer, DEFAULT_INDEX_LIMITS, type IndexLimits } from './index/types.js';
 import {
   deleteDroppedReplica,
   deleteReplica,
@@ -55,7 +59,7 @@ import { ReadProbe } from './read/read-probe.js';
 import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
 import { ScanLimiter } from './scan/scan-limiter.js';
-import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
+import { createThrottle, type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
 import { ShardStore, type ShardStoreContext } from './shard-store.js';
 import { KeyView } from './snapshot/key-view.js';
 import {
@@ -91,6 +95,10 @@ export interface NodeStateOptions extends FlusherOptions {
   readonly hashSeed: number;
   /** Overrides `SLICE_MS.pointReads`. For tests. */
   readonly syncReadBudgetMs?: number | undefined;
+  /** Without it, flushes still mark the keys of secondary indexes, but nothing indexes them. */
+  readonly analyzer?: Analyzer | undefined;
+  /** For tests. */
+  readonly indexLimits?: Partial<IndexLimits> | undefined;
   /** Records per GC batch. For tests. */
   readonly gcBatchSize?: number;
   /** Overrides `LOSS_DETECTION_WINDOW_BYTES`. For tests. */
@@ -128,6 +136,7 @@ export class NodeState {
   /** Groups with corrupt records, including those found at startup. They must be quarantined. */
   readonly corrupt = new Map<GroupId, string>();
   readonly pacer: Pacer;
+  readonly indexes: IndexStore;
   readonly #context: ShardStoreContext;
   readonly #writer: BatchWriter;
   readonly #flusher: Flusher;
@@ -177,9 +186,11 @@ export class NodeState {
       onFatal: hooks.onFatal,
       lossDetectionWindowBytes: options.lossDetectionWindowBytes,
     });
+    const limits = { ...DEFAULT_INDEX_LIMITS, ...options.indexLimits };
+    const segments = new SegmentTable(limits.markMemoryBytes);
     this.#flusher = new Flusher(
       options,
-      { clock, hooks, overlay, pages },
+      { clock, hooks, overlay, pages, indexes: segments },
       this.#writer,
       this.#replicas,
       (sealedShards) => this.#onFlushed(sealedShards),
@@ -224,6 +235,11 @@ export class NodeState {
     this.#clearedKeyGc = new ClearedKeyGc(this.#gc);
     this.#reclaimer = new Reclaimer(this.#gc, readers, this.#pageGc);
     this.#spanGc = new SpanGc(this.#gc, this.#reclaimer);
+    this.indexes = new IndexStore(
+      { ...this.#gc, records, limits, reclaimer: this.#reclaimer },
+      segments,
+      options.analyzer,
+    );
   }
 
   /**
@@ -317,13 +333,13 @@ export class NodeState {
   async snapshot(group: GroupId): Promise<OutgoingSnapshot> {
     await this.flush();
     await this.#clearedKeyGc.drain(group);
-    return openOutgoing(this.#context, group);
+    return openOutgoing(this.#context, this.indexes, group);
   }
 
   /** Receives and verifies a snapshot under a new storage prefix, invisible until `install`. */
   receive(group: GroupId, replica: ReplicaId, descriptor: Uint8Array): IncomingSnapshot {
     const target = { group, replica, storagePrefix: this.allocatePrefix() };
-    return openIncoming(this.#context, this.#gc, this.#spanGc, target, descriptor);
+    return openIncoming(this.#context, this.#gc, this.#spanGc, this.indexes, target, descriptor);
   }
 
   /** Switches a group to a received snapshot once its WAL record is durable. Idempotent. */
@@ -361,6 +377,7 @@ export class NodeState {
       // Register the replica even if it is corrupt, so that the next snapshot can replace it.
       this.#replicas.register(shard);
       this.#replicas.incoming.delete(storagePrefix);
+      this.indexes.wake();
       if (previous) this.#tasks.run(() => this.#spanGc.remove(previous.descriptor.spans));
     }
     // The key filter may have been reset while the snapshot arrived.
@@ -373,6 +390,7 @@ export class NodeState {
     const shard = this.#replicas.unregister(group);
     if (!shard) return;
     this.corrupt.delete(group);
+    this.indexes.wake();
     this.#tasks.run(async () => {
       // The deletion must not be queued ahead of the held changes, which replace this replica.
       if (this.#hold !== null) await this.#hold;
@@ -446,15 +464,19 @@ export class NodeState {
   }
 
   /**
-   * Deletes unreferenced spans and reclaims disk space left over from before the restart, and loads
-   * the key filter. Call once at startup, after installing the pending snapshots recorded in the WAL.
+   * Deletes unreferenced spans and reclaims disk space left over from before the restart, loads the
+   * key filter, and starts the indexer. Call once at startup, after installing the pending snapshots recorded in the WAL.
    */
   async sweep(): Promise<void> {
     const end = this.#prefixes.next;
+    this.indexes.start();
     await Promise.all([
       this.#spanGc
         .sweep()
-        .then(() => this.#reclaimer.scheduleBloatCheck(end))
+        .then(() => {
+          this.indexes.deleteOrphans();
+          this.#reclaimer.scheduleBloatCheck(end);
+        })
         .catch((error: unknown) => {
           // As in `BackgroundTasks`, neither a shutdown nor reading a damaged table is fatal.
           if (!(error instanceof RkvError || isStoreCorruption(error))) throw error;
@@ -470,7 +492,16 @@ export class NodeState {
       this.#tasks.stopped || this.#reclaimer.diskLow || options.stopped?.() === true;
     // A rate-limited scrub of a large bucket would delay a pending compaction for minutes.
     const isUrgent = () => this.#reclaimer.isWaitingForReaders;
-    return scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
+    const result = await scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
+    if (result.problem !== null || group === META_GROUP || stopped()) return result;
+    const { clock } = this.#context;
+    await scrubIndexes(this.#context, this.indexes, group, {
+      buckets: options.buckets ?? { first: 0, last: BUCKETS - 1 },
+      slicer: new Slicer(clock, SLICE_MS.snapshot),
+      throttle: createThrottle(clock, { ...options, stopped, isUrgent }),
+      stopped,
+    });
+    return result;
   }
 
   /** Scrubs what is stored of a replica at full speed. Unlike `scrub`, it works while writes are held. */
@@ -571,6 +602,7 @@ export class NodeState {
     if (this.#tasks.stopped) return;
     this.#tasks.stopped = true;
     this.#context.scans.close();
+    this.indexes.stop();
     // A write failure has already been reported through `onFatal`.
     await this.flush().catch(() => undefined);
     await this.#tasks.wait();
@@ -588,6 +620,7 @@ export class NodeState {
     if (groups.length > 0) this.#context.hooks.onFlushed(groups);
     this.#reclaimer.maybeCompact();
     this.#reloadKeyFilterIfStale();
+    this.indexes.wake();
   }
 
   #reloadKeyFilterIfStale(): void {
@@ -622,6 +655,7 @@ export class NodeState {
 
   /** Loads the state needed before the first write, then registers the replica. */
   async #openShard(shard: ShardStore): Promise<void> {
+    await this.indexes.load(shard.descriptor.spans);
     await shard.expiryIndex.open();
     if (shard.descriptor.shard === META_GROUP) {
       for await (const record of shard.records('clusterMetadata'))

@@ -125,7 +125,7 @@ function nextSpan(
 }
 
 /** Waits as long as the bytes read so far should have taken, or until it is stopped. */
-function createThrottle(
+export function createThrottle(
   clock: Clock,
   { bytesPerSecond, stopped, isUrgent }: ScrubOptions,
 ): (bytes: number) => Promise<void> {

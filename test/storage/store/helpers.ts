@@ -114,6 +114,7 @@ export function testClock(): Clock {
 export class TestDisk implements DiskSpace {
   level: DiskSpaceLevel = 'ok';
   spareBytes = 2 ** 30;
+  hasAmpleSpace = true;
   check = async () => this.level;
   makeRoom = async () => undefined;
 }

@@ -142,6 +142,15 @@ export const ALL_PREFIXES = {
   lt: bucketStart(0xffff_ffff as StoragePrefix, BUCKETS),
 };
 
+/** What `bucketOfKey` returns for the records of secondary indexes. */
+export const INDEX_BUCKET = BUCKETS + 1;
+
+/** The records of secondary indexes. See index/encoding.ts. */
+export const INDEX_RANGE = {
+  gte: tableStart(0xffff_ffff as StoragePrefix, INDEX_BUCKET, 0x69),
+  lt: tableStart(0xffff_ffff as StoragePrefix, INDEX_BUCKET, 0x6a),
+};
+
 export const storagePrefixOf = (key: Uint8Array): number => getUint32(key, 0);
 export const bucketOfKey = (key: Uint8Array): number =>
   ((key[4] as number) << 8) | (key[5] as number);

@@ -26,6 +26,7 @@
 import type { Span } from '../../../shard/descriptor.js';
 import { BUCKETS } from '../../../shard/slot.js';
 import type { DiskSpace } from '../../disk-space.js';
+import { INDEX_RANGE } from '../encoding/keys.js';
 import { spanRange } from '../spans.js';
 import type { GcContext } from './context.js';
 import type { ReaderTracker } from './reader-tracker.js';
@@ -39,14 +40,17 @@ const BATCH_SPACE_AMPLIFICATION = 2;
 /** Moving a byte down one level of LevelDB rewrites this many bytes of the next level. */
 const WRITE_AMPLIFICATION = 10;
 
+/** The records of all secondary indexes count as one more bucket. */
+const INDEXES = { first: BUCKETS, last: BUCKETS };
+
 type DebtContext = Pick<GcContext, 'store' | 'disk' | 'replicas' | 'tasks'>;
 
 export class CompactionDebt {
   readonly #context: DebtContext;
   readonly #disk: DiskSpace;
   readonly #readers: ReaderTracker;
-  /** Bytes written to each bucket since it was last compacted. */
-  readonly #debts = new Float64Array(BUCKETS);
+  /** Bytes written to each bucket since it was last compacted. The last entry is for `INDEXES`. */
+  readonly #debts = new Float64Array(BUCKETS + 1);
   #totalBytes = 0;
   /** The buckets from this one on may hold garbage from before space was low, or before a restart. */
   #firstUnswept = 0;
@@ -125,10 +129,13 @@ export class CompactionDebt {
     if (this.#totalBytes > this.#limitBytes / 2) {
       let largest = { first: 0, bytes: 0 };
       for (let first = 0; first < BUCKETS; first += step) {
-        const bytes = this.#debts.subarray(first, first + step).reduce((sum, debt) => sum + debt);
+        const bytes = this.#debts
+          .subarray(first, rangeFrom(first).last + 1)
+          .reduce((sum, debt) => sum + debt);
         if (bytes > largest.bytes) largest = { first, bytes };
       }
-      return rangeFrom(largest.first);
+      const indexBytes = this.#debts[INDEXES.first] as number;
+      return indexBytes > largest.bytes ? INDEXES : rangeFrom(largest.first);
     }
     // Without spare space, the writes that would cause a compaction are refused. So one pass over
     // the store looks for garbage that was never counted.
@@ -143,6 +150,7 @@ export class CompactionDebt {
     await this.#disk.makeRoom(0);
     // What is written during the compaction remains owed.
     const paid = this.#debts.slice(first, last + 1);
+    if (first === INDEXES.first) await store.compact(INDEX_RANGE);
     for (const { storagePrefix, range } of replicas.liveSpans) {
       const overlap = { first: Math.max(first, range.first), last: Math.min(last, range.last) };
       if (overlap.first <= overlap.last && !tasks.stopped)

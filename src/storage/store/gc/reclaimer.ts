@@ -115,6 +115,13 @@ export class Reclaimer {
     this.#runNext();
   }
 
+  /** Like `compact`, for a range outside the buckets that is small enough for one compaction. */
+  compactRange(range: StoreRange, bytes: number): void {
+    if (bytes < this.#minReclaimBytes) return;
+    this.#queue.push({ ranges: [range], flushed: true });
+    this.#runNext();
+  }
+
   /** Starts the next task unless one is running. */
   #runNext(): void {
     if (this.#running) return;

@@ -30,8 +30,8 @@ export class CachedKey implements KeyRef {
   /** The last flush that added this key to its batch. */
   batchedFlushNumber = 0;
   atFlushStart: { readonly meta: KeyMeta | null; readonly record: Buffer | null } | null = null;
-  /** Whether the key is stored, and its indexed expiry, counting batches still being written. */
-  stored: boolean;
+  /** The stored type, or null if there is none, and the indexed expiry. Counts batches still being written. */
+  storedType: number | null;
   storedExpiry: EpochMs | null;
   /** False if the metadata came from a log entry. The next entry will supply it again. */
   isWorthCaching = true;
@@ -42,7 +42,7 @@ export class CachedKey implements KeyRef {
     this.database = ref.database;
     this.key = ref.key;
     this.meta = meta;
-    this.stored = meta !== null;
+    this.storedType = meta === null ? null : meta.type;
     this.storedExpiry = earliestExpiry(meta);
   }
 

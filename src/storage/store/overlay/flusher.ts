@@ -25,6 +25,7 @@ import type { Overlay, StoreContext } from '../context.js';
 import { encodeDescriptor } from '../encoding/descriptor.js';
 import { dataKey, expiryKey, NODE_RECORDS } from '../encoding/keys.js';
 import { dataKeyLength, earliestExpiry, encodeRecord } from '../encoding/records.js';
+import type { SegmentTable } from '../index/segment-table.js';
 import { deleteReplica } from '../node-records.js';
 import { writePage } from '../pages/page-store.js';
 import type { ReplicaRegistry } from '../replica-registry.js';
@@ -42,7 +43,9 @@ export interface FlusherOptions {
   readonly indexesExpiry?: boolean;
 }
 
-type FlusherContext = Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages'>;
+interface FlusherContext extends Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages'> {
+  readonly indexes: SegmentTable;
+}
 
 const MIB = 1024 * 1024;
 
@@ -188,6 +191,7 @@ export class Flusher {
       await forEachYielding(clock, SLICE_MS.storeWrites, sealedPages, batch, writePage);
     });
     for (const shard of this.#replicas.shards.values()) shard.readValidator.onWritten(flushNumber);
+    this.#context.indexes.writtenFlush = flushNumber;
     this.#onFlushed(sealedShards);
     await this.#release(sealedShards, flushNumber);
     pages.release();
@@ -214,13 +218,20 @@ export class Flusher {
     flushNumber: number,
     batch: BatchBuilder,
   ): Promise<void> {
-    const { clock } = this.#context;
+    const { clock, indexes } = this.#context;
     const { indexesExpiry } = this.#options;
     for (const sealed of sealedShards) {
       const { shard } = sealed;
       // Write the shard even if it has been detached since sealing: a split or merge may have given
       // its records to another shard. Obsolete data is deleted by a later batch.
-      const context = { shard, flushNumber, batch, prefixes: sealed.prefixes, indexesExpiry };
+      const context = {
+        shard,
+        flushNumber,
+        batch,
+        prefixes: sealed.prefixes,
+        indexesExpiry,
+        indexes,
+      };
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.keys, context, writeKey);
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.aux, context, writeAux);
       const group = shard.descriptor.shard;
@@ -261,6 +272,7 @@ interface ReleaseContext {
 interface WriteContext extends ReleaseContext {
   readonly batch: BatchBuilder;
   readonly indexesExpiry: boolean;
+  readonly indexes: SegmentTable;
 }
 
 /** The bucket's current owner, which a split or merge may have changed during the flush. */
@@ -278,9 +290,9 @@ const releaseKey = (context: ReleaseContext, item: CachedKey): void =>
 const releaseAux = (context: ReleaseContext, item: AuxRecord): void =>
   findOwner(context, item.bucket).aux.release(item, context.flushNumber);
 
-/** Writes a key's state as of the start of the flush, and updates the expiry index. */
+/** Writes a key's state as of the start of the flush, updates the expiry index, and marks the key for secondary indexes. */
 function writeKey(
-  { prefixes, flushNumber, batch, indexesExpiry }: WriteContext,
+  { prefixes, flushNumber, batch, indexesExpiry, indexes }: WriteContext,
   item: CachedKey,
 ): void {
   const { meta, record } = item.atFlushStart ?? item;
@@ -293,7 +305,7 @@ function writeKey(
     const keyLength = dataKeyLength(key.length);
     // A cached record is the store's key followed by its value.
     batch.put(record.subarray(0, keyLength), record.subarray(keyLength));
-  } else if (item.stored) {
+  } else if (item.storedType !== null) {
     batch.del(dataKey(storagePrefix, bucket, database, key));
   }
   if (indexesExpiry && item.storedExpiry !== expiresAt) {
@@ -305,7 +317,8 @@ function writeKey(
       batch.put(indexKey, encodeRecord(indexKey, EMPTY_PAYLOAD));
     }
   }
-  item.stored = record !== null;
+  indexes.mark(batch, flushNumber, storagePrefix, item, meta, item.storedType);
+  item.storedType = meta === null ? null : meta.type;
   item.storedExpiry = expiresAt;
 }
 

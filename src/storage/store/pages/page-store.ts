@@ -36,6 +36,11 @@ export interface StoredTree extends TreeRef {
   readonly storagePrefix: StoragePrefix;
 }
 
+/** Finds a page by its store key. Null if it has been deleted. */
+export interface UnflushedPages {
+  get(key: ByteKey): Page | null | undefined;
+}
+
 /** A page as a flush writes it. */
 export interface SealedPage {
   readonly slot: Slot;
@@ -172,10 +177,17 @@ export class PageStore {
     return garbage;
   }
 
-  /** Captures the pages that a store snapshot taken now may lack, by store key. */
-  unflushed(): ReadonlyMap<ByteKey, Page | null> {
-    const slots = [...this.#flushing, ...this.#dirty];
-    return new Map(slots.map(({ tree, id, page }) => [pageName(tree.keyPrefix, id), page]));
+  /** Captures the pages that a store snapshot taken now may lack. Their keys are built only if needed. */
+  unflushed(): UnflushedPages {
+    const slots = this.#flushing.concat(this.#dirty);
+    const pages = slots.map(({ page }) => page);
+    let byKey: Map<ByteKey, Page | null | undefined> | undefined;
+    return {
+      get(key) {
+        byKey ??= new Map(slots.map(({ tree, id }, i) => [pageName(tree.keyPrefix, id), pages[i]]));
+        return byKey.get(key);
+      },
+    };
   }
 
   /**
@@ -331,27 +343,34 @@ export function writePage(batch: BatchBuilder, { slot: { tree, id }, page }: Sea
 
 /** A point-in-time view of the store, to read whole trees without blocking the event loop. */
 export interface PageView {
-  readonly snapshot: StoreSnapshot;
+  readonly snapshot: Pick<StoreSnapshot, 'getMany'>;
+  /** The live store, which is tried first because it can serve many reads at once. */
+  readonly latest?: Pick<StoreSnapshot, 'getMany'>;
   /** From `PageStore.unflushed`, at the instant of the snapshot. */
-  readonly unflushed?: ReadonlyMap<ByteKey, Page | null> | undefined;
+  readonly unflushed?: UnflushedPages | undefined;
   /** Reports corruption and throws. */
   readonly fail: (reason: string) => never;
 }
 
-async function readPages(
+export async function readTreePages(
   view: PageView,
   tree: StoredTree,
   refs: readonly PageRef[],
 ): Promise<Page[]> {
   const keys = refs.map(({ id }) => pageKey(tree, id));
-  const storeKeys = keys.map(fromByteKey);
-  const stored = await view.snapshot.getMany(storeKeys);
-  return refs.map((ref, i) => {
-    const page =
-      view.unflushed?.get(keys[i] as ByteKey) ??
-      decodeStoredPage(storeKeys[i] as Buffer, stored[i]);
-    return page?.version === ref.version ? page : view.fail(describeDamage(tree, ref));
-  });
+  const pages = keys.map((key) => view.unflushed?.get(key));
+  const isMissing = (i: number): boolean => pages[i]?.version !== refs[i]?.version;
+  for (const source of [view.latest, view.snapshot]) {
+    const missing = [...refs.keys()].filter(isMissing);
+    if (source === undefined || missing.length === 0) continue;
+    const storeKeys = missing.map((i) => fromByteKey(keys[i] as ByteKey));
+    const stored = await source.getMany(storeKeys);
+    for (const [at, i] of missing.entries())
+      pages[i] = decodeStoredPage(storeKeys[at] as Buffer, stored[at]);
+  }
+  return refs.map((ref, i) =>
+    isMissing(i) ? view.fail(describeDamage(tree, ref)) : (pages[i] as Page),
+  );
 }
 
 /** Yields the elements under a page in order, at most a leaf or one large element at a time. */
@@ -361,12 +380,13 @@ export async function* readElements(
   page: TreePage,
 ): AsyncGenerator<Element[], void> {
   if (page.kind === 'inner') {
-    for (const child of await readPages(view, tree, references(page)))
+    for (const child of await readTreePages(view, tree, references(page)))
       yield* readElements(view, tree, child as TreePage);
     return;
   }
   const elements: Element[] = [];
-  const read = async (ref: PageRef) => ((await readPages(view, tree, [ref]))[0] as ValuePage).value;
+  const read = async (ref: PageRef) =>
+    ((await readTreePages(view, tree, [ref]))[0] as ValuePage).value;
   for (const cell = new CellCursor(page.cells); cell.next(); ) {
     const { isTruncated, isOutOfLine } = cell;
     elements.push({

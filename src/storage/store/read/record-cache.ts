@@ -175,11 +175,16 @@ export class RecordCache {
 
   /** Returns a copy of the stored value, or undefined if the cache does not have it. */
   get(key: Uint8Array): Buffer | undefined {
-    const hash = this.#hash(key);
-    const value = this.#partition(hash).get(hash, key);
+    const value = this.peek(key);
     if (value === undefined) this.lookups.misses++;
     else this.lookups.hits++;
     return value;
+  }
+
+  /** Like `get`, for background work. It does not count as a lookup. */
+  peek(key: Uint8Array): Buffer | undefined {
+    const hash = this.#hash(key);
+    return this.#partition(hash).get(hash, key);
   }
 
   /** Records what the store holds now. Copies its arguments. A null value removes the key. */

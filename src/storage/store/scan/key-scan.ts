@@ -21,7 +21,6 @@ import type { StoreIterator, StorePage, StoreSnapshot } from '../../engine/order
 import { joinSegments, toSegment } from '../../tree/chunks.js';
 import { decodeTreeValue } from '../../tree/page.js';
 import { reportCorruption, type ShardAccess } from '../context.js';
-import { countIndex } from '../counters.js';
 import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from '../encoding/keys.js';
 import { dataKeyLength, decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import type { CachedKey } from '../overlay/cached-records.js';
@@ -421,7 +420,7 @@ class BucketCursor {
     this.#to = range.to === null ? null : toByteKey(range.to);
     this.storagePrefix = shard.prefixForBucket(bucket);
     this.#keyPrefix = dataKey(this.storagePrefix, bucket, range.database, '');
-    this.#clearedUpTo = shard.counters.cleared.get(countIndex(bucket, range.database)) ?? -1;
+    this.#clearedUpTo = shard.counters.clearedUpTo(bucket, range.database);
   }
 
   /** The current key, or undefined if the cursor is done or needs a `refill`. */

@@ -3,7 +3,7 @@
 import { yieldToEventLoop } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
 import { putUint32 } from '../../../common/integers.js';
-import { forEachYielding, SLICE_MS, TimeSlice } from '../../../common/steps.js';
+import { forEachYielding, SLICE_MS, Slicer, type Steps, TimeSlice } from '../../../common/steps.js';
 import { contains, type Descriptor } from '../../../shard/descriptor.js';
 import type { GroupId, ReplicaId, StoragePrefix } from '../../../shard/ids.js';
 import type { BatchBuilder } from '../../engine/ordered-store.js';
@@ -13,10 +13,14 @@ import { decodeDescriptor } from '../encoding/descriptor.js';
 import { bucketOfKey, NODE_RECORDS, nodeKey, STORAGE_PREFIX_BYTES } from '../encoding/keys.js';
 import type { GcContext } from '../gc/context.js';
 import type { SpanGc } from '../gc/span-gc.js';
+import type { IndexStore } from '../index/index-store.js';
+import { isIndexRecord, receiveIndexRecord, sendIndexes } from '../index/transfer.js';
 import { readReplica } from '../node-records.js';
 import { fullSpan, spanPages } from '../spans.js';
 import { RecordVerifier } from '../verifier.js';
 import { ChunkReader, type ChunkRecord, ChunkWriter } from './chunk-codec.js';
+
+const INDEX_BATCH_BYTES = 2 * 1024 * 1024;
 
 /** Sent after the last chunk so that the receiver can verify the snapshot. */
 export interface SnapshotSummary {
@@ -50,6 +54,7 @@ export interface IncomingSnapshot {
  */
 export async function openOutgoing(
   context: StoreContext,
+  indexes: IndexStore,
   group: GroupId,
 ): Promise<OutgoingSnapshot> {
   const snapshot = context.pacer.snapshot();
@@ -82,6 +87,10 @@ export async function openOutgoing(
       }
       const problem = verifier.findMismatch(counts);
       if (problem !== null) throw reportCorruption(context, group, problem);
+      for await (const page of sendIndexes(indexes, snapshot, spans)) {
+        for (const { key, value } of page) for (const chunk of writer.add(key, value)) yield chunk;
+        await yieldToEventLoop(context.clock);
+      }
       const last = writer.end();
       if (last !== null) yield last;
     }
@@ -123,6 +132,7 @@ export function openIncoming(
   { clock }: StoreContext,
   { writer, replicas }: GcContext,
   spanGc: SpanGc,
+  indexes: IndexStore,
   { group, replica, storagePrefix }: SnapshotTarget,
   descriptor: Uint8Array,
 ): IncomingSnapshot {
@@ -148,6 +158,23 @@ export function openIncoming(
     const problem = verifier.add(key, record.value);
     if (problem !== null) rejectSnapshot(problem);
     batch.put(key, record.value);
+  };
+
+  /** A row's postings can be many times its size, so one chunk may need several batches. */
+  const writeIndexRecords = async (
+    records: readonly ChunkRecord[],
+    sync: boolean,
+  ): Promise<void> => {
+    let next = 0;
+    function* fill(batch: BatchBuilder): Steps {
+      ensureOpen();
+      for (let bytes = 0; next < records.length && bytes < INDEX_BATCH_BYTES; ) {
+        bytes += yield* receiveIndexRecord(batch, storagePrefix, records[next++] as ChunkRecord);
+        yield;
+      }
+    }
+    const slicer = new Slicer(clock, SLICE_MS.indexing);
+    while (next < records.length) await writer.write((batch) => slicer.run(fill(batch)), { sync });
   };
 
   const verify = ({ chunks, records, digest }: SnapshotSummary): void => {
@@ -189,10 +216,14 @@ export function openIncoming(
         await stillOpenAfter(writing);
         // Sync the first chunk so that small snapshots can skip `makeDurable`, which creates an
         // SSTable on every call.
+        const sync = reader.chunks === 1;
+        const data = records.filter((record) => !isIndexRecord(record));
         writing = writer.write(
-          (batch) => forEachYielding(clock, SLICE_MS.storeWrites, records, batch, put),
-          { sync: reader.chunks === 1 },
+          (batch) => forEachYielding(clock, SLICE_MS.storeWrites, data, batch, put),
+          { sync },
         );
+        if (data.length < records.length)
+          writing = writing.then(() => writeIndexRecords(records.filter(isIndexRecord), sync));
         // The next `chunk` or `finish` call rethrows any error.
         writing.catch(() => undefined);
       }),
@@ -215,6 +246,7 @@ export function openIncoming(
       // An installed snapshot belongs to the replica.
       if (!replicas.incoming.delete(storagePrefix)) return;
       await writer.write((batch) => batch.del(nodeKey(NODE_RECORDS.incoming, storagePrefix)));
+      indexes.deleteOrphans();
       await spanGc.remove([fullSpan(storagePrefix)]);
     },
   };

@@ -1,0 +1,415 @@
+/**
+ * One index of one shard at one instant, for a query.
+ *
+ * A key is **pending** if its row may be out of date: it has changed in the overlay, or it is marked.
+ * The query must ignore the postings and rows of these keys, and analyze their documents itself. No
+ * key can fall between the two states. A flush makes a key's mark before the key leaves the overlay,
+ * and the indexer deletes the mark only after the row is in the store.
+ *
+ * A view of the store serves its point reads one at a time (ADR 19), which is too slow for a thousand
+ * rows. So rows and documents are read from the live store, and from the view only if they have
+ * changed. For rows, the indexer says which ones it is about to replace. For documents, the row has
+ * the checksum of the right version.
+ */
+
+import { asBuffer, type ByteKey } from '../../../common/bytes.js';
+import { RkvError } from '../../../common/errors.js';
+import { NameMap, NameSet } from '../../../common/map-key.js';
+import { type BucketRange, contains } from '../../../shard/descriptor.js';
+import type { StoragePrefix } from '../../../shard/ids.js';
+import { BUCKETS } from '../../../shard/slot.js';
+import type { StorePage, StoreRange, StoreSnapshot } from '../../engine/ordered-store.js';
+import { reportCorruption, type ShardAccess } from '../context.js';
+import { dataKey } from '../encoding/keys.js';
+import { crcOfStored, dataKeyLength, decodeKeyMeta } from '../encoding/records.js';
+import type { CachedKey } from '../overlay/cached-records.js';
+import type { PageView, UnflushedPages } from '../pages/page-store.js';
+import type { KeyMeta, KeyRef } from '../types.js';
+import { hasIndexedPrefix } from './definition.js';
+import { getAll, ReadBatcher, toDocument } from './documents.js';
+import {
+  type DocumentKey,
+  decodeDocumentKey,
+  decodeProgress,
+  decodeRow,
+  openRecord,
+  Posting,
+  type Progress,
+  type Row,
+} from './encoding.js';
+import type { Segment } from './segment.js';
+import type { IndexDefinition, StoredDocument, TermRange } from './types.js';
+
+export interface PendingKey extends DocumentKey {
+  /** Null if the key does not exist. Undefined if only its record in the view can tell. */
+  readonly meta: KeyMeta | null | undefined;
+  /** The store key and value, if the view lacks them. */
+  readonly record?: Buffer | null;
+  /** Pages that are newer than the view's instant. See `IndexView.include`. */
+  readonly pages?: UnflushedPages;
+}
+
+/** The view cannot be used any more, because the index is being dropped or repaired. */
+export const INDEX_CHANGED = new RkvError('NOT_READY', 'the index has changed during the query');
+
+/** Some buckets under one storage prefix. */
+export interface Part {
+  readonly segment: Segment;
+  readonly range: BucketRange;
+  readonly generation: number;
+}
+
+type OnDamage = (segment: Segment, bucket: number) => void;
+
+/** Up to this many keys are read on the event loop if they are cached, which saves a thread-pool call. */
+const MAX_SYNCHRONOUS_READS = 32;
+/** A read runs on past the end of its range, so the first one is small. */
+const FIRST_PAGE_RECORDS = 16;
+const PAGE_GROWTH = 8;
+const MAX_PAGE_RECORDS = 2048;
+const READ_AHEAD_BYTES = 256 * 1024;
+/** The most that one batch of rows may hold. */
+const ROW_BATCH_BYTES = 2 * 1024 * 1024;
+
+export class IndexView {
+  readonly pending = new NameMap<PendingKey>();
+  readonly buckets: BucketRange;
+  readonly #onDamage: OnDamage;
+  /** Reads the latest pages of documents. */
+  readonly #latest: ReadBatcher;
+  readonly #shard: ShardAccess;
+  readonly #definition: IndexDefinition;
+  readonly #parts: readonly Part[];
+  readonly #snapshot: StoreSnapshot;
+  readonly #unflushedPages: UnflushedPages;
+  /** FLUSHDB's watermark of each bucket, or null if there is none. */
+  readonly #clearedUpTo: Float64Array | null = null;
+  /** The keys whose rows in the live store may differ from those in the view. */
+  readonly #replaced = new NameSet();
+
+  /** Must be called between two log entries, with parts that are ready, in bucket order. */
+  constructor(
+    shard: ShardAccess,
+    buckets: BucketRange,
+    parts: readonly Part[],
+    onDamage: OnDamage,
+  ) {
+    const { store, pages, overlay } = shard.context;
+    this.#onDamage = onDamage;
+    this.#latest = new ReadBatcher(store);
+    this.#shard = shard;
+    this.#definition = (parts[0] as Part).segment.definition;
+    this.buckets = buckets;
+    this.#parts = parts;
+    this.#unflushedPages = pages.unflushed();
+    for (const { segment, range } of parts) {
+      for (const mark of segment.marks.values())
+        if (contains(range, mark.bucket)) this.pending.set(mark.key, mark);
+    }
+    for (const cachedKey of shard.keys.flushing)
+      if (cachedKey.isDirty && cachedKey.dirtyFlushNumber !== overlay.nextFlush)
+        this.#addDirty(cachedKey);
+    for (const cachedKey of shard.keys.dirty) this.#addDirty(cachedKey);
+    if (shard.counters.cleared.size > 0)
+      this.#clearedUpTo = Float64Array.from({ length: BUCKETS }, (_, bucket) =>
+        shard.counters.clearedUpTo(bucket, 0),
+      );
+    this.#snapshot = store.snapshot();
+    for (const { segment } of parts) {
+      this.#onReplacing(segment.replacing);
+      segment.readers.add(this.#onReplacing);
+    }
+  }
+
+  readonly #onReplacing = (keys: readonly ByteKey[]): void => {
+    for (const key of keys) this.#replaced.add(key);
+  };
+
+  #addDirty(cachedKey: CachedKey, pages?: UnflushedPages): void {
+    if (!this.covers(cachedKey)) return;
+    const { bucket, key, meta, record } = cachedKey;
+    this.pending.set(
+      key,
+      pages ? { bucket, key, meta, record, pages } : { bucket, key, meta, record },
+    );
+  }
+
+  /** Whether the key would be in the index if it had the right type. */
+  covers({ bucket, database, key }: KeyRef): boolean {
+    return (
+      database === 0 && hasIndexedPrefix(this.#definition, key) && contains(this.buckets, bucket)
+    );
+  }
+
+  /**
+   * Adds the current state of keys that have just been written. Call it before anything is read. The
+   * keys must have been locked ever since the view was opened, so that the view and the pages that are
+   * unflushed now hold all of their pages between them.
+   */
+  include(keys: readonly KeyRef[]): void {
+    let pages: UnflushedPages | undefined;
+    for (const ref of keys) {
+      const cachedKey = this.covers(ref) ? this.#shard.keys.peek(ref) : undefined;
+      if (!cachedKey?.isDirty) continue;
+      pages ??= this.#shard.context.pages.unflushed();
+      this.#addDirty(cachedKey, pages);
+    }
+  }
+
+  /** Whether FLUSHDB has removed this version of a key, although it is still stored. */
+  isCleared(bucket: number, revision: number): boolean {
+    return this.#clearedUpTo !== null && revision <= (this.#clearedUpTo[bucket] as number);
+  }
+
+  get hasClearedKeys(): boolean {
+    return this.#clearedUpTo?.some((revision) => revision >= 0) ?? false;
+  }
+
+  /** About how many rows the index has. */
+  get estimatedRows(): number {
+    let rows = 0;
+    for (const { segment, range } of this.#parts) {
+      for (let bucket = range.first; bucket <= range.last; bucket++)
+        rows += segment.progress[bucket]?.documents ?? 0;
+    }
+    return rows;
+  }
+
+  /** How many rows to pass to `readRows` at once. */
+  get rowsPerBatch(): number {
+    const counts = this.#parts.map(({ segment, range }) =>
+      segment.rowsThatFit(ROW_BATCH_BYTES, range),
+    );
+    return Math.min(MAX_PAGE_RECORDS / 2, ...counts);
+  }
+
+  /** The rows that queries and the indexer have computed for pending keys, by version. */
+  pendingRows(bucket: number): WeakMap<KeyMeta, Row> {
+    return this.#segment(bucket).pendingRows;
+  }
+
+  /** Yields the postings in the ranges, except for those of pending keys. A page may be empty. */
+  async *postings(ranges: readonly TermRange[]): AsyncGenerator<Posting[], void> {
+    for (const { segment, range: buckets } of this.#parts) {
+      for (const terms of ranges) {
+        for await (const page of this.#pages({
+          ...segment.keys.postings(terms, buckets),
+          keysOnly: true,
+        })) {
+          const postings: Posting[] = [];
+          for (const [storeKey] of page) {
+            const posting = new Posting(storeKey);
+            if (contains(buckets, posting.bucket) && !this.pending.has(posting.key))
+              postings.push(posting);
+          }
+          yield postings;
+        }
+      }
+    }
+  }
+
+  /** Yields the rows of all keys that are not pending, in bucket order. A page may be empty. */
+  async *rows(): AsyncGenerator<Row[], void> {
+    for (const { segment, range } of this.#parts) {
+      for await (const page of this.#pages(segment.keys.buckets('rows', range))) {
+        const rows: Row[] = [];
+        for (const [storeKey, stored] of page) {
+          const document = decodeDocumentKey(storeKey);
+          if (!this.pending.has(document.key))
+            rows.push(decodeRow(storeKey, stored, document) ?? this.#failDamaged(document.bucket));
+        }
+        yield rows;
+      }
+    }
+  }
+
+  /**
+   * Reads the rows of keys that are not pending.
+   *
+   * @throws `INDEX_CHANGED` if one is missing or damaged, which starts a repair.
+   */
+  async readRows(keys: readonly DocumentKey[]): Promise<Row[]> {
+    const rows = await this.#findRows(keys);
+    return rows.map((row, i) => row ?? this.#failDamaged((keys[i] as DocumentKey).bucket));
+  }
+
+  /** Yields the rows that pending keys still have. */
+  async *outdatedRows(): AsyncGenerator<Row[], void> {
+    const pending = [...this.pending.values()];
+    const count = this.rowsPerBatch;
+    for (let start = 0; start < pending.length; start += count)
+      yield (await this.#findRows(pending.slice(start, start + count))).filter(
+        (row) => row !== null,
+      );
+  }
+
+  async #findRows(keys: readonly DocumentKey[]): Promise<(Row | null)[]> {
+    const storeKeys = keys.map(({ bucket, key }) =>
+      this.#segment(bucket).keys.record('rows', bucket, key),
+    );
+    const values = await this.#readLive(storeKeys);
+    // Tested after the read, because the indexer may have written its batch in the meantime.
+    if (this.#replaced.size > 0)
+      await this.#reread(storeKeys, values, (i) =>
+        this.#replaced.has((keys[i] as DocumentKey).key),
+      );
+    return keys.map((document, i) => {
+      const stored = values[i];
+      if (stored === undefined) return null;
+      return (
+        decodeRow(storeKeys[i] as Buffer, stored, document) ?? this.#failDamaged(document.bucket)
+      );
+    });
+  }
+
+  /** Reads the totals from the view, since those in memory may be a batch behind it. */
+  async readProgress(): Promise<Progress[]> {
+    const progress: Progress[] = [];
+    for (const { segment, range } of this.#parts) {
+      const records = segment.keys.buckets('progress', range);
+      for await (const page of this.#pages(records, range.last - range.first + 2)) {
+        for (const [storeKey, stored] of page) {
+          const payload = openRecord(storeKey, stored);
+          progress.push(
+            payload
+              ? decodeProgress(payload)
+              : this.#failDamaged(decodeDocumentKey(storeKey).bucket),
+          );
+        }
+      }
+    }
+    return progress;
+  }
+
+  /**
+   * Reads the records of pending keys, or of keys with these rows.
+   *
+   * @returns Null for a pending key that does not exist, or is not of the index's type.
+   */
+  async readDocuments(keys: readonly (DocumentKey & { readonly crc?: number })[]) {
+    const documents = new Array<StoredDocument | null>(keys.length).fill(null);
+    const unread: { readonly at: number; readonly crc: number | undefined }[] = [];
+    for (const [at, document] of keys.entries()) {
+      const pending = this.pending.get(document.key);
+      if (pending === undefined) unread.push({ at, crc: document.crc });
+      else if (pending.meta === undefined) unread.push({ at, crc: undefined });
+      else if (pending.meta?.type !== this.#definition.keyType) continue;
+      else if (!pending.record) unread.push({ at, crc: pending.meta.crc });
+      else {
+        const stored = pending.record.subarray(dataKeyLength(pending.key.length));
+        documents[at] = this.#toDocument(pending, pending.meta, stored, pending.pages);
+      }
+    }
+    const storeKeys = unread.map(({ at }) => {
+      const { bucket, key } = keys[at] as DocumentKey;
+      return dataKey(this.#storagePrefix(bucket), bucket, 0, key);
+    });
+    const { records } = this.#shard.context;
+    const values = await this.#readLive(storeKeys, (storeKey) => records.get(storeKey));
+    await this.#reread(storeKeys, values, (i) => {
+      const stored = values[i];
+      return stored === undefined || crcOfStored(stored) !== unread[i]?.crc;
+    });
+    for (const [i, { at, crc }] of unread.entries()) {
+      const document = keys[at] as DocumentKey;
+      const stored = values[i];
+      const meta = stored && decodeKeyMeta(storeKeys[i] as Buffer, stored);
+      if (meta === null)
+        this.#failCorrupt(`checksum mismatch in a key of bucket ${document.bucket}`);
+      if (crc !== undefined && meta?.crc !== crc) this.#failDamaged(document.bucket);
+      if (meta?.type === this.#definition.keyType)
+        documents[at] = this.#toDocument(document, meta, asBuffer(stored as Uint8Array));
+    }
+    return documents;
+  }
+
+  /** @throws `INDEX_CHANGED` if records that the query has read may have been deleted before. */
+  assertValid(): void {
+    const hasChanged = ({ segment, generation }: Part) => segment.generation !== generation;
+    if (this.#shard.detached || this.#parts.some(hasChanged)) throw INDEX_CHANGED;
+  }
+
+  /** No read may be running. */
+  close(): Promise<void> {
+    for (const { segment } of this.#parts) segment.readers.delete(this.#onReplacing);
+    return this.#snapshot.close();
+  }
+
+  #toDocument(document: DocumentKey, meta: KeyMeta, stored: Buffer, newer?: UnflushedPages) {
+    const older = this.#unflushedPages;
+    const view: PageView = {
+      snapshot: this.#snapshot,
+      latest: this.#latest,
+      unflushed: newer ? { get: (key) => newer.get(key) ?? older.get(key) } : older,
+      fail: (reason) => this.#failCorrupt(reason),
+    };
+    return toDocument(this.#storagePrefix(document.bucket), document, meta, stored, view);
+  }
+
+  #segment(bucket: number): Segment {
+    const part = this.#parts.find(({ range }) => bucket <= range.last) ?? this.#parts.at(-1);
+    return (part as Part).segment;
+  }
+
+  #storagePrefix(bucket: number): StoragePrefix {
+    return this.#segment(bucket).keys.storagePrefix;
+  }
+
+  async *#pages(
+    range: StoreRange,
+    firstCount = FIRST_PAGE_RECORDS,
+  ): AsyncGenerator<StorePage, void> {
+    const iterator = this.#snapshot.iterate({ ...range, readAheadBytes: READ_AHEAD_BYTES });
+    try {
+      for (let count = firstCount; ; count = Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS)) {
+        const page = await iterator.next(count);
+        if (page.length === 0) return;
+        yield page;
+      }
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  async #readLive(
+    storeKeys: readonly Buffer[],
+    readCached?: (storeKey: Buffer) => Uint8Array | undefined,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const { store, points } = this.#shard.context;
+    const isFew = storeKeys.length <= MAX_SYNCHRONOUS_READS;
+    const cold: number[] = [];
+    const values = storeKeys.map((storeKey, i) => {
+      const value = readCached?.(storeKey) ?? (isFew ? points.tryGet(storeKey) : undefined);
+      if (value === undefined) cold.push(i);
+      return value ?? undefined;
+    });
+    if (cold.length === 0) return values;
+    const coldKeys = cold.map((i) => storeKeys[i] as Buffer);
+    const read = await (isFew ? points.getMany(coldKeys) : getAll(store, coldKeys));
+    for (const [at, i] of cold.entries()) values[i] = read[at];
+    return values;
+  }
+
+  /** Replaces the values that `hasChanged` selects by those in the view. */
+  async #reread(
+    storeKeys: readonly Buffer[],
+    values: (Uint8Array | undefined)[],
+    hasChanged: (i: number) => boolean,
+  ): Promise<void> {
+    const changed = [...storeKeys.keys()].filter(hasChanged);
+    if (changed.length === 0) return;
+    const read = await this.#snapshot.getMany(changed.map((i) => storeKeys[i] as Buffer));
+    for (const [at, i] of changed.entries()) values[i] = read[at];
+  }
+
+  #failDamaged(bucket: number): never {
+    this.assertValid();
+    this.#onDamage(this.#segment(bucket), bucket);
+    throw INDEX_CHANGED;
+  }
+
+  #failCorrupt(reason: string): never {
+    this.assertValid();
+    throw reportCorruption(this.#shard.context, this.#shard.descriptor.shard, reason);
+  }
+}
