@@ -30,7 +30,7 @@ const NO_SUCH_MEMBER = new CommandError('ERR could not decode requested zset mem
 const BAD_COUNT = new CommandError('ERR COUNT must be > 0');
 const ANY_WITHOUT_COUNT = new CommandError('ERR the ANY argument requires COUNT argument');
 
-const METERS_PER_UNIT: Readonly<Record<string, number>> = {
+export const METERS_PER_UNIT: Readonly<Record<string, number>> = {
   M: 1,
   KM: 1e3,
   FT: 0.3048,

@@ -1,9 +1,9 @@
 /** Converts between the arguments of FT.CREATE, an index's stored definition, and its schema. */
 
-import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { MAX_INDEXES } from '../../api/search.js';
 import { type ByteKey, copyBytes } from '../../common/bytes.js';
+import { xxh3Hash64 } from '../../common/xxhash.js';
 import { encodeDefinition } from '../../storage/store/index/definition.js';
 import type { IndexDefinition, IndexId } from '../../storage/store/index/types.js';
 import type { Args } from '../commands/spec.js';
@@ -11,7 +11,7 @@ import { HASH, JSON_DOCUMENT } from '../handler/txn.js';
 import { parseSchema } from './schema.js';
 import type { Schema } from './types.js';
 
-const ID_BYTES = 6;
+const ID_BITS = 48;
 
 /**
  * Validates the arguments of FT.CREATE, and returns a definition that does not refer to them.
@@ -29,8 +29,8 @@ export function createDefinition(name: ByteKey, args: Args, nonce: string): Inde
     prefixes: withoutOverlaps(schema.prefixes),
     args: args.map(copyBytes),
   };
-  const hash = createHash('sha256').update(encodeDefinition(definition)).update(nonce).digest();
-  return { ...definition, id: hash.readUIntBE(0, ID_BYTES) };
+  const hash = xxh3Hash64(Buffer.concat([encodeDefinition(definition), Buffer.from(nonce)]));
+  return { ...definition, id: Number(BigInt.asUintN(ID_BITS, hash)) };
 }
 
 /** Sorts prefixes, and drops each that another covers, as `order:` covers `order:eu:`. */
