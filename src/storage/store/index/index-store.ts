@@ -17,9 +17,8 @@ import type { IndexStats } from '../../../api/search.js';
 import { SLICE_MS, Slicer } from '../../../common/steps.js';
 import type { BucketRange, Descriptor, Span } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
-import type { KeyRef, ShardState } from '../types.js';
-import { hasIndexedPrefix } from './definition.js';
-import { prefixRecords } from './encoding.js';
+import type { ShardState } from '../types.js';
+import { prefixRecords, type SegmentKeys } from './encoding.js';
 import { IndexView, type Part } from './index-view.js';
 import { Indexer, type IndexerContext } from './indexer.js';
 import { listSegments, readSegment, type Segment } from './segment.js';
@@ -112,20 +111,17 @@ export class IndexStore {
     return bytes;
   }
 
-  /** Whether any index has so many marked keys that writes to it should slow down. */
-  get hasBacklog(): boolean {
-    return this.#table.all.some(this.#isBehind);
+  /** The segments with so many marked keys that their writers should slow down. */
+  get backlogged(): SegmentKeys[] {
+    const isBehind = ({ backlogBytes, unloaded }: Segment): boolean =>
+      backlogBytes > this.limits.delayWritesBytes || unloaded?.hasOverflowed === true;
+    return this.#table.all.filter(isBehind).map(({ keys }) => keys);
   }
 
-  /** Whether a key belongs to such an index. */
-  hasBacklogFor(storagePrefix: StoragePrefix, { database, key }: Omit<KeyRef, 'bucket'>): boolean {
-    const covers = (segment: Segment): boolean =>
-      segment.keys.storagePrefix === storagePrefix && hasIndexedPrefix(segment.definition, key);
-    return database === 0 && this.#table.all.some((each) => this.#isBehind(each) && covers(each));
+  /** Calls `listener` after each of the indexer's steps. */
+  onStep(listener: () => void): void {
+    this.#stepListeners.add(listener);
   }
-
-  readonly #isBehind = ({ backlogBytes, unloaded }: Segment): boolean =>
-    backlogBytes > this.limits.delayWritesBytes || unloaded?.hasOverflowed === true;
 
   /** Whether the index is complete in all of the replica's `buckets`, and has few enough marked keys. */
   isReady(state: ShardState, id: IndexId, buckets: BucketRange): boolean {
