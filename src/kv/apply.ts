@@ -4,7 +4,7 @@ import { MAX_WATCH_VALUE_BYTES } from '../api/watch.js';
 import { assert, must } from '../common/assert.js';
 import { applyPatches } from '../common/bytes.js';
 import type { Revision } from '../shard/ids.js';
-import type { ShardState } from '../storage/store/types.js';
+import type { KeyRef, ShardState } from '../storage/store/types.js';
 import { joinSegments, readSegments } from '../storage/tree/chunks.js';
 import { Tree } from '../storage/tree/tree.js';
 import type { ChangeRevisions } from './change-revisions.js';
@@ -42,17 +42,26 @@ export interface AppliedState {
   readonly locks: LockTable;
   readonly watches: WatchHistory;
   readonly changes: ChangeRevisions;
+  readonly commitListeners: Set<CommitListener>;
+}
+
+/** Follows the outcome of cross-shard transactions, for a query that must include their writes. */
+export interface CommitListener {
+  /** Called right after an attempt has written these keys, before any other write is applied. */
+  onCommitted(attemptId: string, keys: readonly KeyRef[]): void;
+  onEntryApplied(): void;
 }
 
 /** Returns the batches with any omitted data, and how many expired keys were removed or replaced. */
 export function applyBatches(
-  { state, sessions, locks, watches, changes }: AppliedState,
+  { state, sessions, locks, watches, changes, commitListeners }: AppliedState,
   logged: readonly WriteBatch[],
 ): { batches: WriteBatch[]; expiredKeys: number } {
   let { revision } = state.descriptor;
   let expiredKeys = 0;
   const batches: WriteBatch[] = [];
   let intentData: IntentData | undefined;
+  let committingId = '';
   for (let batch of logged) {
     if (batch.intentData === 'omitted') {
       // The first batch of a commit names the intents, and removes them.
@@ -82,6 +91,10 @@ export function applyBatches(
         expiredKeys++;
     }
     if (extra !== undefined) for (const change of extra.changes) locks.apply(change, state);
+    if (commitListeners.size > 0 && batch.intentData !== undefined) {
+      if (extra?.changes[0]?.kind === 'commit') committingId = extra.changes[0].id;
+      for (const listener of commitListeners) listener.onCommitted(committingId, writes);
+    }
     for (const clear of clears) {
       state.clearDatabase(clear.database, revision, clear);
       watches.recordClear(clear, revision);
@@ -91,6 +104,7 @@ export function applyBatches(
   }
   sessions.enforceLimits();
   state.update({ revision });
+  for (const listener of commitListeners) listener.onEntryApplied();
   return { batches, expiredKeys };
 }
 

@@ -41,6 +41,7 @@ import { readItems } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
 import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './scan.js';
+import type { IndexOperation, ShardSearches } from './search/shard-searches.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 const TIMED_OUT = new RkvError('TIMEOUT', 'the data could not be read before the deadline');
@@ -61,6 +62,9 @@ const isRangeRead = (work: ShardWork): work is RangeRead =>
       work.kind === 'count-keys' ||
       work.kind === 'watch-read';
 
+const isIndexOperation = (work: ShardWork): work is IndexOperation =>
+  work.kind === 'search' || work.kind === 'index-info' || work.kind === 'index-keys';
+
 /** A transaction scans under its own locks, and events are recorded only once they are resolved. */
 const waitsForLocks = (read: RangeRead): boolean =>
   read.kind === 'watch-read' ? readsInitialState(read.query) : read.kind === 'command';
@@ -68,12 +72,14 @@ const waitsForLocks = (read: RangeRead): boolean =>
 export class Reader {
   readonly #shard: AppliedState;
   readonly #state: ShardState;
+  readonly #searches: ShardSearches | undefined;
   #walks: ResumeCache | undefined;
   #lastPicks: ResumeCache | undefined;
   #requestCount = 0;
   readonly #abandonedLoads = new Set<Promise<void>>();
 
-  constructor(shard: AppliedState) {
+  constructor(shard: AppliedState, searches?: ShardSearches) {
+    this.#searches = searches;
     this.#shard = shard;
     this.#state = shard.state;
   }
@@ -84,6 +90,11 @@ export class Reader {
       time.trace?.enter(Phase.scan);
       const asOf = 'asOf' in work ? work.asOf : undefined;
       return this.#readRange(work, toScanTime(this.#state, time, asOf), seed);
+    }
+    if (this.#searches !== undefined && isIndexOperation(work)) {
+      if (this.#isRestoring(work.buckets)) return Promise.reject(replyError(RESTORING.reply));
+      time.trace?.enter(Phase.scan);
+      return this.#searches.read(this.#shard, work, time);
     }
     const source = new ShardSource(this.#state, null, work, seed);
     const result = this.#attempt(source, time);

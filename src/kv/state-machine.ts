@@ -20,7 +20,12 @@ import {
 } from '../shard/merge.js';
 import { planSplit, type SplitRequest } from '../shard/split.js';
 import type { ShardState } from '../storage/store/types.js';
-import { type AppliedState, applyBatches, countExpiringWrites } from './apply.js';
+import {
+  type AppliedState,
+  applyBatches,
+  type CommitListener,
+  countExpiringWrites,
+} from './apply.js';
 import { ChangeRevisions } from './change-revisions.js';
 import { decodeConfig, decodeEntry } from './entry/codec.js';
 import type { EntryPayload, WriteBatch } from './entry/types.js';
@@ -29,6 +34,7 @@ import { prefetchBatches } from './loading/prefetch.js';
 import type { ShardWork } from './operation.js';
 import { LockTable } from './participant/lock-table.js';
 import { Reader } from './reader.js';
+import type { ShardSearches } from './search/shard-searches.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
 import { type HistoryLimits, WatchHistory } from './watch/history.js';
 
@@ -82,6 +88,8 @@ export interface StateMachineOptions {
   /** Set only for the metadata group. */
   readonly meta?: MetadataApplier;
   readonly history?: HistoryLimits;
+  /** Without it, the operations on secondary indexes are refused. */
+  readonly searches?: ShardSearches;
   /** Counts the expired keys that are removed or replaced. */
   readonly expiry?: { keys: number };
   /** Overrides the limits in tests. Must be identical on every replica. */
@@ -105,6 +113,7 @@ export class StateMachine implements AppliedState {
   locks: LockTable;
   watches: WatchHistory;
   changes: ChangeRevisions;
+  readonly commitListeners = new Set<CommitListener>();
   /** The running total of `countExpiringWrites`, by which expiry paces itself. Not replicated. */
   expiringWrites = 0;
   readonly #options: StateMachineOptions;
@@ -125,7 +134,7 @@ export class StateMachine implements AppliedState {
     this.state = options.state;
     this.sessions = sessions;
     options.state.beforeSeal(() => this.locks.store(options.state));
-    this.#reader = new Reader(this);
+    this.#reader = new Reader(this, options.searches);
   }
 
   get clusterTime(): EpochMs {

@@ -26,6 +26,8 @@ const emptyUsage = () => ({
   pubsub: 0,
   tracking: 0,
   watches: 0,
+  /** The best matches and documents of running searches. */
+  searches: 0,
   /** Deduplication tables. */
   sessions: 0,
   /** Indexes and filters of the store's open tables. */

@@ -28,6 +28,7 @@ import { ShardRouter } from '../cluster/router/router.js';
 import { createRouting } from '../cluster/router/routing-table.js';
 import { createScriptLog } from '../cluster/router/script-log.js';
 import { ScriptRouter } from '../cluster/router/script-router.js';
+import { IndexBackPressure } from '../cluster/search/back-pressure.js';
 import { ClusterSettings } from '../cluster/settings.js';
 import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
 import { defineLockCheck } from '../cluster/txn/long/lock-memory.js';
@@ -43,6 +44,7 @@ import { OFF } from '../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../config/validate.js';
+import { ShardSearches } from '../kv/search/shard-searches.js';
 import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
 import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
 import { RaftStore } from '../raftstore/raft-store.js';
@@ -276,6 +278,18 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const slowRequests = new SlowRequests(clock, context.liveOptions);
   const conditions = createConditionMeter(context, cluster, longCommands, restore, slowRequests);
   const writeFence = new WriteFence(clock);
+  const indexBackPressure = new IndexBackPressure({
+    clock,
+    messenger,
+    indexes: storage.state.indexes,
+    livePeers,
+    leads: (storagePrefix) =>
+      storage.state.shards.some(
+        ({ descriptor: { shard, spans } }) =>
+          raftStore.replicas.get(shard)?.isLeader &&
+          spans.some((span) => span.storagePrefix === storagePrefix),
+      ),
+  });
   const blocking = new BlockingService({
     ...cluster,
     messenger,
@@ -348,6 +362,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     router,
     routing,
     writeFence,
+    indexBackPressure,
     blocking,
     pubsub,
     keyChanges,
@@ -425,6 +440,12 @@ function createRaftStore(
   const events = liveOptions.derive((options) => ({
     flags: parseEventFlags(options.notifyKeyspaceEvents ?? '') ?? 0,
   }));
+  const searches = new ShardSearches(storage.state.indexes, clock, memory, (error) =>
+    logger.error(
+      { error: error instanceof Error ? error.stack : String(error) },
+      'a search has failed',
+    ),
+  );
   const raftStore = new RaftStore({
     node: self,
     clock,
@@ -448,6 +469,7 @@ function createRaftStore(
       const machine = await openStateMachine(group, meta, {
         state,
         mergeSource,
+        searches,
         history: { ...nodeOptions.options, maxBurstBytes: memory.heapBytes / 3 },
         expiry: metrics.expiry,
       });

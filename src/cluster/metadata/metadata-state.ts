@@ -116,7 +116,7 @@ export async function openStateMachine(
   group: GroupId,
   meta: MetadataState,
   options: Required<Pick<StateMachineOptions, 'state' | 'mergeSource' | 'history'>> &
-    Pick<StateMachineOptions, 'expiry'>,
+    Pick<StateMachineOptions, 'expiry' | 'searches'>,
 ): Promise<StateMachine> {
   if (group !== META_GROUP) return createStateMachine(options);
   await meta.restore(options.state);

@@ -5,6 +5,7 @@ import { RkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { LatencyHistogram } from '../../common/metrics.js';
 import type { Options } from '../../config/options.js';
+import { analyzeStored } from '../../kv/search/stored-content.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
 import { levelBinary } from '../../storage/engine/level-binary.js';
 import {
@@ -165,6 +166,8 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     pageCacheBytes: memory.pageCacheBytes,
     tombstoneBytes: memory.reserved.tombstones,
     pageBytes: options.pageBytes,
+    analyzer: analyzeStored,
+    indexLimits: environment.indexLimits,
     syncReadBudgetMs: environment.syncReadBudgetMs,
     hashSeed: environment.random(MAX_SEED),
     ...(environment.cleanupBatchRecords === undefined
