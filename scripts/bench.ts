@@ -28,6 +28,8 @@ import { LARGE_VALUES_SCENARIO } from './bench/large-values.js';
 import { QUEUE_COST_SCENARIO } from './bench/queue-costs.js';
 import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
+import { COLD_SEARCH_SCENARIO } from './bench/search/cold.js';
+import { SEARCH_SCENARIO } from './bench/search/scenario.js';
 import { SEQUENTIAL_SCENARIO } from './bench/sequential/scenario.js';
 import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
@@ -54,6 +56,8 @@ const SCENARIOS = [
   QUEUE_COST_SCENARIO,
   IDIOM_SCENARIO,
   COLD_SCENARIO,
+  SEARCH_SCENARIO,
+  COLD_SEARCH_SCENARIO,
   COMMAND_SCENARIO,
   ZONE_SCENARIO,
   SLOW_NODE_SCENARIO,
