@@ -116,6 +116,11 @@ class Lexer {
       kind = 'quoted';
       end = this.#endOf(QUOTED[this.#dialect], start);
       if (end === start) return null;
+      // In `it's Ann's`, the apostrophes would make a phrase of `s Ann`. Redis 7.4 rejects that too.
+      if (first === "'" && start > 0 && this.#endOf(WORD, start - 1) === start) {
+        this.#add('"', '', start);
+        return end;
+      }
       text = query.slice(start + 1, end - 1);
     } else if (first === '$') {
       kind = 'parameter';

@@ -148,6 +148,7 @@ describe('the query language', () => {
     ['cat{dog', 'Syntax error at offset 3 near cat'],
     ['x (y', 'Syntax error at offset 3 near y'],
     ['many"few', 'Syntax error at offset 4 near many'],
+    ["it's Ann's", 'Syntax error at offset 2 near it'],
     ['()', 'Syntax error at offset 1'],
     ['* x', 'Syntax error at offset 2 near x'],
     ['x |', 'Syntax error'],
