@@ -19,6 +19,7 @@ const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   geo: 'Geo',
   stream: 'Streams',
   json: 'JSON',
+  search: 'Search',
   scripting: 'Scripting',
   transactions: 'Transactions',
   pubsub: 'Pub/sub',
@@ -68,6 +69,10 @@ export function redisCommandReference(): string[] {
     const names = commands.filter((name) => !supported.has(name)).map(displayName);
     return names.length === 0 ? [] : [[names.join(', '), reason]];
   });
+  unsupported.push([
+    'All other `FT.*` commands',
+    'rkv has no aggregations, cursors, aliases, suggestions, synonyms or spell checks, and an index cannot be altered.',
+  ]);
   for (const [prefix, feature] of UNSUPPORTED_MODULES)
     unsupported.push([`\`${displayName(prefix)}*\``, `rkv has no ${feature}.`]);
   return [

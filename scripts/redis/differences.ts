@@ -64,7 +64,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['module|list'],
-    description: 'Lists the built-in JSON type as `ReJSON`, as Redis 8 does.',
+    description: 'Lists the built-in JSON type as `ReJSON`, and `search`, as Redis 8 does.',
     covers: ({ ours, theirs }) => ours.includes('ReJSON') && theirs === '*0\r\n',
   },
   {

@@ -5,7 +5,7 @@ import { type Grants, NO_GRANTS, PRESETS } from './users.js';
 export const CATEGORIES = [
   ...['keyspace', 'read', 'write', 'set', 'sortedset', 'list', 'hash', 'string', 'bitmap'],
   ...['hyperloglog', 'geo', 'stream', 'pubsub', 'admin', 'fast', 'slow', 'blocking', 'dangerous'],
-  ...['connection', 'transaction', 'scripting', 'json'],
+  ...['connection', 'transaction', 'scripting', 'json', 'search'],
 ];
 
 /** What a command rule can match. */

@@ -3,15 +3,16 @@
 /** The Redis version that rkv emulates, reported by INFO and HELLO. */
 export const REDIS_VERSION = '7.4.0';
 
-/** Clients look for this module before they use JSON commands. The version stands for 8.0.0. */
-export const JSON_MODULE = { name: 'ReJSON', ver: 80000 } as const;
+/** Clients look for these modules before they use their commands. The version stands for 8.0.0. */
+export const MODULES = [
+  { name: 'ReJSON', ver: 80000, group: 'json' },
+  { name: 'search', ver: 80000, group: 'search' },
+] as const;
 
-export const MODULE_FIELDS: Fields = [
-  [
-    'module',
-    `name=${JSON_MODULE.name},ver=${JSON_MODULE.ver},api=1,filters=0,usedby=[],using=[],options=[]`,
-  ],
-];
+export const MODULE_FIELDS: Fields = MODULES.map(({ name, ver }) => [
+  'module',
+  `name=${name},ver=${ver},api=1,filters=0,usedby=[],using=[],options=[]`,
+]);
 
 export type Fields = readonly (readonly [string, string | number])[];
 

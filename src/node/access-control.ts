@@ -8,7 +8,7 @@ import { repeat } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import type { Options } from '../config/options.js';
 import { readPasswordFile } from '../config/password-file.js';
-import { checkCommandRule } from '../redis/commands/table.js';
+import { checkCommandRule, checkSearchRule } from '../redis/commands/table.js';
 import { AccessControl } from '../server/auth/access-control.js';
 import type { NodeContext } from './context.js';
 import { toNodeError } from './errors.js';
@@ -38,7 +38,8 @@ export function startAccessControl(
     clock,
     logger: auditLogger,
     expectsUsers,
-    checkCommandRule,
+    checkCommandRule: (rule) =>
+      checkCommandRule(rule) ?? checkSearchRule(rule, meta.clusterVersion),
     onChanged() {
       for (const replica of raftStore.replicas.values()) replica.requests.writes?.returnRequests();
       longCommands.stopRevoked();

@@ -29,6 +29,9 @@ import { createRouting } from '../cluster/router/routing-table.js';
 import { createScriptLog } from '../cluster/router/script-log.js';
 import { ScriptRouter } from '../cluster/router/script-router.js';
 import { IndexBackPressure } from '../cluster/search/back-pressure.js';
+import { CatalogCache, clusterVersionOf } from '../cluster/search/catalog-cache.js';
+import { CatalogFollower } from '../cluster/search/catalog-follower.js';
+import { SearchRouter } from '../cluster/search/search-router.js';
 import { ClusterSettings } from '../cluster/settings.js';
 import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
 import { defineLockCheck } from '../cluster/txn/long/lock-memory.js';
@@ -267,13 +270,30 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     flushMarks,
     scriptLog: createScriptLog(clock, logger),
   });
-  const router = new ScriptRouter(
+  const scriptRouter = new ScriptRouter(
     shardRouter,
     routing,
     clusterInvalidation(cluster, messenger),
     memory,
   );
   const { operations } = shardRouter;
+  const catalog = new CatalogCache(scriptRouter, clock, clusterVersionOf(cluster));
+  const catalogFollower = new CatalogFollower({
+    ...cluster,
+    messenger,
+    routing,
+    catalog,
+    indexes: storage.state.indexes,
+  });
+  const router = new SearchRouter({
+    router: scriptRouter,
+    routing,
+    operations,
+    catalog,
+    scheduler,
+    memory,
+    onCatalogChanged: catalogFollower.wake,
+  });
   const restore = new RestoreService({ ...cluster, router, operations });
   const slowRequests = new SlowRequests(clock, context.liveOptions);
   const conditions = createConditionMeter(context, cluster, longCommands, restore, slowRequests);
@@ -383,6 +403,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   local.diskSpace.onReady();
   const announcer = pubsub.presence.start();
   const poller = startMetadataPoller(cluster);
+  catalogFollower.start();
   const scrubber = startScrubber(context, raftStore, storage.state);
   const damageChecks = damageMonitor.start();
   const delayChecks = delayMonitor.start();
@@ -405,6 +426,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         damageChecks,
         delayChecks,
         poller,
+        catalogFollower,
         flushMarks,
         local.diskSpace,
       ];

@@ -303,12 +303,15 @@ class Limiter {
   }
 }
 
-/** Returns null for messages and keyspace-wide commands, which belong to no shard. */
+/** Returns null for messages, keyspace-wide commands and those that use an index, which belong to no shard. */
 function classify(
   { work, requestId }: Routed,
   routing: AdmissionDeps['routing'],
 ): WorkClass | null {
-  if (work.kind === 'command' && work.spec.plan !== undefined) return null;
+  if (work.kind === 'command') {
+    const { plan, group, name } = work.spec;
+    if (plan !== undefined || (group === 'search' && name !== 'ft.create')) return null;
+  }
   if (!work.isWrite) return isPublishRequest(work) ? null : 'read';
   if (requestId !== null) return 'sessionWrite';
   const commands = work.kind === 'group' ? work.members.length : 1;

@@ -177,12 +177,12 @@ const heapBytes = ({ routed: { work } }: Write): number =>
 
 /**
  * A `GroupRequest` is one `Routed`, so its members cannot have their own request IDs or key reports.
- * Nor can they be keyspace-wide commands, which are those with a `plan`.
+ * Nor can they be keyspace-wide commands, which are those with a `plan`, or commands on indexes.
  */
 function isGroupable({ work, requestId, onKeyReport }: Routed): boolean {
   if (requestId !== null || onKeyReport !== undefined) return false;
   if (work.bytes > MAX_GROUPED_BYTES || isImportBatch(work)) return false;
-  return [...commandsOf(work)].every(({ spec }) => spec.plan === undefined);
+  return [...commandsOf(work)].every(({ spec }) => spec.plan === undefined && !spec.usesCatalog);
 }
 
 /** Whether a group's writes must not be tried again: they may have run, or the node cannot take them. */

@@ -13,6 +13,7 @@ import { META_GROUP } from '../../shard/ids.js';
 import type { RoutingContext } from './routing-context.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import { ShardRequest, type ShardResponse } from './shard-request.js';
+import type { Routed } from './types.js';
 
 /** Larger operations are divided into parts, so that a shard can do other work in between. */
 const MAX_PART_KEYS = 2048;
@@ -83,6 +84,13 @@ export class OperationClient {
           ? reject(all)
           : resolve(all.map((each) => (each as Completed).result as never)),
       ),
+    );
+  }
+
+  /** Sends an operation to the shard with its buckets. If they are no longer one shard's, returns a `Handover`. */
+  sendToShard(routed: Routed<RangeOperation>): Promise<ShardResponse> {
+    return new Promise((done) =>
+      new ShardRequest(this.#context, routed, routed.work.buckets.first, [], null, done).run(),
     );
   }
 

@@ -18,7 +18,7 @@ import type { Routed } from './types.js';
 /** For a read that is validated later. It is routed like a linearizable one, but waits for no quorum. */
 export const UNCONFIRMED: ReadMode = { kind: 'stale', maxStalenessMs: 2 ** 31 - 1 };
 
-type ReadPreference = Pick<Routed, 'read' | 'prefersLeader'>;
+type ReadPreference = Pick<Routed, 'read' | 'prefersLeader' | 'firstReplica'>;
 
 export class ReplicaSelector {
   readonly #routing: Routing;
@@ -34,6 +34,8 @@ export class ReplicaSelector {
 
   /** Returns null if this node knows no suitable replica, so that another node must relay the read. */
   pick(route: ShardRoute, tryNumber: number): NodeId | null {
+    const { firstReplica } = this.#preference;
+    if (tryNumber === 1 && firstReplica !== undefined) return firstReplica;
     const leader = this.#routing.leader(route.group);
     const node = this.#needsLeader ? leader : this.#pickByMode(route, leader, tryNumber);
     // Retrying on the local replica is pointless while it has no leader to ask for a read index.

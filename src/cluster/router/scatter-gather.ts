@@ -21,7 +21,10 @@ type RangeWork = ShardWork & { readonly buckets: BucketRange };
 type Done = (responses: readonly (Replied | Completed)[] | RkvError) => void;
 
 /** Divides the buckets among their current shards. */
-function partition(shardStarts: readonly number[], { first, last }: BucketRange): BucketRange[] {
+export function partition(
+  shardStarts: readonly number[],
+  { first, last }: BucketRange,
+): BucketRange[] {
   const starts = [first, ...shardStarts.filter((bucket) => bucket > first && bucket <= last)];
   return starts.map((bucket, i) => ({ first: bucket, last: (starts[i + 1] ?? last + 1) - 1 }));
 }

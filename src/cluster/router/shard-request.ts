@@ -67,7 +67,8 @@ export const BUSY = new RkvError(
 export interface Handover {
   readonly kind: 'handover';
   /**
-   * - `spans-shards`: by the routing table, the buckets are in several shards.
+   * - `spans-shards`: by the routing table, the buckets are in several shards, or a search's are
+   *   only a part of one.
    * - `shard-declined`: the shard answered `needs-coordinator`.
    * - `over-budget`: the request must run as a long command.
    */
@@ -287,9 +288,12 @@ export class ShardRequest {
   }
 
   /** Checked on every try, because the shard may have split. */
-  #spansShards({ group }: ShardRoute): boolean {
+  #spansShards({ group, range: owned }: ShardRoute): boolean {
     const { routing } = this.#context;
-    const range = bucketRange(this.#routed.work);
+    const { work } = this.#routed;
+    if (work.kind === 'search' || work.kind === 'index-info')
+      return work.buckets.first !== owned.first || work.buckets.last !== owned.last;
+    const range = bucketRange(work);
     if (range !== undefined)
       return routing.firstBuckets().some((start) => start > range.first && start <= range.last);
     const others = this.#otherBuckets;

@@ -6,8 +6,10 @@ import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../..
 import type { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';
+import type { Access } from '../../kv/access/access.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
+import type { NodeId } from '../../shard/ids.js';
 import type { LocalShard } from './routing-table.js';
 import type { WrittenBuckets } from './written-buckets.js';
 
@@ -18,6 +20,8 @@ export interface Authority {
    * the request must end unless it may have been applied.
    */
   recheck(): RkvError | null;
+  /** Returns null if all accesses are allowed. It serves those that the request's arguments do not show. */
+  check(accesses: readonly Access[]): RkvError | null;
   /** Returns a range that contains this one, and adds only keys that the user may read. */
   widen(range: NameRange): NameRange;
 }
@@ -69,6 +73,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly read: ReadMode;
   /** Sends a lease read to the leader even if this node has a follower, which would need a quorum. */
   readonly prefersLeader?: boolean | undefined;
+  /** The node for the first try of a read, instead of the one that `read` selects. */
+  readonly firstReplica?: NodeId | undefined;
   /** A try of a read on this very replica may rely on the lease, whatever `read` is. See `Client.pinnedReplica`. */
   readonly pinnedReplica?: LocalShard | null | undefined;
   /** Called before the response, if one replica on this node has answered the whole read. */

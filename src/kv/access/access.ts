@@ -17,6 +17,8 @@ export type Access =
     }
   /** Reads any key with `from <= key < to`. A null `to` is unbounded. */
   | { readonly kind: 'scan'; readonly from: Uint8Array; readonly to: Uint8Array | null }
+  /** Writes any key that starts with `name`. */
+  | { readonly kind: 'write-prefix'; readonly name: Uint8Array }
   | { readonly kind: 'write-all' }
   /** `unknown` stands for a request whose keys cannot be determined, and needs access to all. */
   | { readonly kind: 'unknown'; readonly action: string };

@@ -133,6 +133,8 @@ class Selector {
         return this.read.coversRange(access.from, access.to);
       case 'subscribe-pattern':
         return this.#channels.coversPattern(access.name);
+      case 'write-prefix':
+        return this.#write.coversRange(access.name, prefixEnd(access.name));
       case 'write-all':
         return this.#write.matchesAll;
       case 'unknown':
@@ -235,6 +237,8 @@ export class Permissions {
         return denial('channel', `subscribe to every channel that matches '${object}'`);
       case 'scan':
         return denial('key', 'read every key in this range (use a prefix that the user may read)');
+      case 'write-prefix':
+        return denial('key', `write every key that starts with '${object}'`);
       case 'write-all':
         return denial('key', 'write every key');
       case 'unknown':

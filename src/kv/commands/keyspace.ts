@@ -28,6 +28,7 @@ import { REDIS } from '../access/categories.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Txn, TYPE_NAMES } from '../handler/txn.js';
 import { decodePosition, encodeCursor, type ScanPosition } from '../scan-cursor.js';
+import { Catalog } from '../search/catalog.js';
 import { arg, checkFlushMode, integerArg, optionToken, unlessInvalid } from './args.js';
 import { filterByGlob, parseCursor, parseScanOptions } from './scan-options.js';
 import { type Args, type CommandSpec, flagsAndAcl, type KeyspacePlan, rkvCommand } from './spec.js';
@@ -232,6 +233,7 @@ const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpe
     for (const database of name === 'flushall' ? USER_DATABASES : [txn.database])
       for (const key of txn.scanKeys(prefixRange(''), database, true))
         txn.key(fromByteKey(key), database).delete();
+    if (name === 'flushall' || txn.database === 0) new Catalog(txn).clear();
     return OK;
   },
 });

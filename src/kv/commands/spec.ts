@@ -50,6 +50,7 @@ export type CommandGroup =
   | 'pubsub'
   | 'rkv'
   | 'scripting'
+  | 'search'
   | 'sentinel'
   | 'server'
   | 'set'
@@ -126,7 +127,7 @@ export type KeyspacePlan =
 
 /** A data command. The `write` flag sends it through the log; `denyoom` rejects it on a full disk. */
 export interface CommandSpec extends BaseSpec {
-  /** Absent for RKV.EXEC, RKV.ONCE, RKV.SCAN and RKV.WALK, which a transaction cannot call. */
+  /** Absent for the commands that a transaction cannot call, such as RKV.EXEC, RKV.SCAN and FT.SEARCH. */
   readonly handler?: Handler;
   /** Replaces `handler` outside transactions. Validates the arguments, throwing `CommandError`. */
   readonly plan?: (args: Args) => KeyspacePlan;
@@ -141,6 +142,10 @@ export interface CommandSpec extends BaseSpec {
   readonly allowsFullDisk?: (args: Args) => boolean;
   /** Takes elements from a key, and is only a read if that key is missing. See `isReadLike`. */
   readonly isPop?: true;
+  /** Writes whenever it succeeds, so a call that fails has only read. See `isReadLike`. */
+  readonly isReadLikeOnError?: true;
+  /** Reads or changes the catalog of indexes. Such a command must pass through the `SearchRouter`. */
+  readonly usesCatalog?: true;
   /** Limits its own work, and is exempt from the budget. */
   readonly isBounded?: true;
   /** The keys and channels needed, if they do not follow from `keys`. May throw `CommandError`. */

@@ -20,6 +20,7 @@ import { PUBLISH_COMMANDS } from './publish.js';
 import { PURGE_COMMAND } from './purge.js';
 import { RKV_COMMANDS } from './rkv.js';
 import { scriptingCommands } from './scripting.js';
+import { SEARCH_COMMANDS } from './search.js';
 import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
@@ -52,6 +53,7 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STREAM_READ_COMMANDS,
   ...STREAM_GROUP_COMMANDS,
   ...JSON_COMMANDS,
+  ...SEARCH_COMMANDS,
   ...scriptingCommands((name) => findSpec(name)),
   ...functionCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,

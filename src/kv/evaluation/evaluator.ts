@@ -58,6 +58,7 @@ import {
   type RouteResult,
   replied,
 } from '../routing.js';
+import { CATALOG_KEY } from '../search/catalog.js';
 import { ownerOf } from '../sessions/owner.js';
 import type { Sessions } from '../sessions/sessions.js';
 import { toStoredResult } from '../sessions/stored-result.js';
@@ -335,7 +336,7 @@ export class Evaluator {
     if (this.isPaused && !isTxnOperation(work)) return PAUSED;
     // Only keyspace-wide commands have a plan, and only the flushes among them write.
     if (work.kind === 'command' && work.spec.plan !== undefined)
-      return this.#flush(work, write.requestId, source.now);
+      return this.#flush(source, work, write.requestId);
     if (isRequest(work)) return this.#runRequest(source, work, write);
     if ('items' in work && !work.items.every(this.#owns)) return MOVED;
     return source.runOperation(() => this.#runOperation(source, work, waiters)) as Evaluation;
@@ -641,7 +642,8 @@ export class Evaluator {
   }
 
   /** FLUSHDB and FLUSHALL. Clears the buckets that have no record of this request. */
-  #flush(command: CommandRequest, requestId: RequestId | null, now: EpochMs): Evaluation {
+  #flush(source: ShardSource, command: CommandRequest, requestId: RequestId | null): Evaluation {
+    const { now } = source;
     const buckets = coveredBuckets(command.buckets, this.#state.descriptor.range);
     if (buckets === null) return MOVED;
     const rejection = this.#checkSession(requestId, now);
@@ -661,7 +663,26 @@ export class Evaluator {
     }
     if (clears.length === 0) return withoutBatch(replied(FLUSHED));
     if (!this.#hasRoomForReply(requestId, OK, now)) return this.#sessionsFull();
-    return this.#acceptBatch(requestId, FLUSHED, replies, NOTHING, clears);
+    const dropsIndexes = (database ?? 0) === 0 && clears[0]?.first === CATALOG_KEY.bucket;
+    const writes = dropsIndexes ? this.#deleteCatalog(source) : NOTHING;
+    return 'kind' in writes
+      ? writes
+      : this.#acceptBatch(requestId, FLUSHED, replies, writes, clears);
+  }
+
+  /**
+   * Returns the write that drops all indexes, or what the flush must wait for. Without indexes there is
+   * no write, because the tools of 1.0.0 refuse an archive that mentions the catalog.
+   */
+  #deleteCatalog(source: ShardSource): readonly KeyWrite[] | Evaluation {
+    const lock = this.#locks.findBlocker(CATALOG_KEY);
+    if (lock !== undefined)
+      return { kind: 'blocked', lock, wants: { ...NO_LOCKS, keys: [toKeyId(CATALOG_KEY)] } };
+    return source.runOperation(() =>
+      source.meta(CATALOG_KEY) === null
+        ? NOTHING
+        : toKeyWrites([{ kind: 'delete', ref: CATALOG_KEY }], source),
+    ) as readonly KeyWrite[] | Evaluation;
   }
 
   /** Rejects a request whose deduplication record may already have been dropped. */

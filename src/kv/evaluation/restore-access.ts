@@ -10,6 +10,7 @@ import { IMPORT_ENDED, IMPORTING, RESTORING, type TxnAbortedError } from '../han
 import type { ImportId, RestoreRole } from '../operation.js';
 import type { Request } from '../request.js';
 import { isFunctionStore } from '../scripting/function-store.js';
+import { isCatalog } from '../search/catalog.js';
 import { mayWrite } from '../sessions/stored-result.js';
 
 export function restoreRole(request: Request): RestoreRole {
@@ -38,5 +39,6 @@ export function checkRestoreAccess(
   // as a client.
   const isUserData = target === 'all-keys' || target.database !== PROBE_DATABASE;
   if (!marker.isImport) return isUserData ? RESTORING : null;
-  return role === 'writer' && (isUserData || isFunctionStore(target)) ? IMPORTING : null;
+  const isImported = isUserData || isFunctionStore(target) || isCatalog(target);
+  return role === 'writer' && isImported ? IMPORTING : null;
 }

@@ -69,7 +69,8 @@ export function execute(
 
 /**
  * Whether a request that has run may be answered like a read, without a log entry. That holds for a read,
- * for a script that has called no write command, and for a pop that has found no key.
+ * for a script that has called no write command, for a pop that has found no key, and for an FT.CREATE
+ * that has failed.
  *
  * It is not enough that a request has changed nothing. Suppose that a wrong clock lets a deposed leader
  * trust its lease, and that its successor has created a key. A DEL on the old leader finds no key. If it
@@ -82,8 +83,9 @@ function isReadLike(request: SingleRequest, txn: BufferedTxn, result: SingleResu
   if (txn.mutations.length > 0 || txn.hasCalledWrite || request.kind !== 'command') return false;
   // Messages and key reports take effect outside the shard, and only after a commit.
   if (result.messages !== undefined || result.keyReport !== undefined) return false;
-  const { isPop, group, hasUndeclaredKeys } = request.spec;
+  const { isPop, isReadLikeOnError, group, hasUndeclaredKeys } = request.spec;
   if (isPop) return !txn.hasExistingKey;
+  if (isReadLikeOnError) return true;
   const isScript = group === 'scripting' && hasUndeclaredKeys === true;
   return isScript || !request.isWrite;
 }

@@ -1,7 +1,7 @@
 /** The COMMAND subcommands, which describe the command table to clients and proxies. */
 
 import { glob } from '../../api/glob.js';
-import { JSON_MODULE } from '../../api/info.js';
+import { MODULES } from '../../api/info.js';
 import { mapReply, type Reply, setReply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
@@ -200,9 +200,10 @@ function list({ args, context: { registry } }: LocalCall): Reply {
       const matches = glob(arg(args, 2), true);
       return names(registry.all.filter(({ fullName }) => matches(fullName)));
     }
-    case 'MODULE':
-      if (toByteKey(arg(args, 2)) !== JSON_MODULE.name) return [];
-      return names(registry.all.filter(({ spec }) => spec.group === 'json'));
+    case 'MODULE': {
+      const group = MODULES.find(({ name }) => name === toByteKey(arg(args, 2)))?.group;
+      return names(registry.all.filter(({ spec }) => spec.group === group));
+    }
     default:
       return SYNTAX_ERROR.reply;
   }

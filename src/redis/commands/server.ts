@@ -3,7 +3,7 @@
  * that rkv rejects.
  */
 
-import { JSON_MODULE } from '../../api/info.js';
+import { MODULES } from '../../api/info.js';
 import { isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { parseInteger } from '../../common/decimal.js';
 import { RkvError } from '../../common/errors.js';
@@ -135,8 +135,8 @@ export const MODULE = container({
   table: {
     list: {
       flags: ['admin', 'noscript'],
-      summary: 'Lists the built-in JSON type as a module.',
-      handle: () => [fieldsReply({ ...JSON_MODULE, path: '', args: [] })],
+      summary: 'Lists the built-in JSON type and search as modules.',
+      handle: () => MODULES.map(({ name, ver }) => fieldsReply({ name, ver, path: '', args: [] })),
     },
   },
 });

@@ -1,6 +1,8 @@
 /** The specs of all implemented RESP commands. */
 
 import { BACKUP, CATEGORIES, CLUSTER_ADMIN } from '../../api/acl-rules.js';
+import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { needsClusterVersion } from '../../common/errors.js';
 import type { RespSpec } from '../registry.js';
 import { ACL } from './acl.js';
 import { CLIENT } from './client.js';
@@ -71,3 +73,9 @@ export function checkCommandRule(rule: string): string | null {
   if (!/^\S+$/.test(firstArg)) return 'Syntax error';
   return CONTAINERS.has(name) ? unknown : null;
 }
+
+/** Like `checkCommandRule`, for the rules that would keep a node of 1.0.0 from changing their user. */
+export const checkSearchRule = (rule: string, clusterVersion: number): string | null =>
+  clusterVersion < SEARCH_CLUSTER_VERSION && /^.(@search$|ft\.)/.test(rule)
+    ? needsClusterVersion('a rule for search commands', SEARCH_CLUSTER_VERSION, clusterVersion)
+    : null;

@@ -4,7 +4,9 @@
  */
 
 import { isArrayReply, type Reply } from '../../api/reply.js';
+import { RkvError } from '../../common/errors.js';
 import type { Steps } from '../../common/steps.js';
+import { isPermissionError } from '../../server/auth/caller.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { PendingCommand } from '../pipeline/lane.js';
 import type { RespContext } from '../registry.js';
@@ -17,7 +19,7 @@ import {
   writeResult,
   writeResultInSteps,
 } from '../results.js';
-import type { ClientControl } from './client.js';
+import type { Client, ClientControl } from './client.js';
 import { ReplySpool } from './spool.js';
 
 export class ReplyQueue {
@@ -28,6 +30,7 @@ export class ReplyQueue {
   /** Size of the results queued behind an unfinished command. */
   bufferedBytes = 0;
   readonly #context: RespContext;
+  readonly #client: Client;
   readonly #connection: ClientControl;
   readonly #out: ReplyWriter;
   readonly #onLargeReplyWritten: () => void;
@@ -41,12 +44,13 @@ export class ReplyQueue {
   /** @param onLargeReplyWritten - Only large replies are written after `complete` has returned. */
   constructor(
     context: RespContext,
-    connection: ClientControl,
+    client: Client,
     out: ReplyWriter,
     onLargeReplyWritten: () => void,
   ) {
     this.#context = context;
-    this.#connection = connection;
+    this.#client = client;
+    this.#connection = client.control;
     this.#out = out;
     this.#onLargeReplyWritten = onLargeReplyWritten;
   }
@@ -199,6 +203,9 @@ export class ReplyQueue {
       return;
     }
     if (result === undefined) return;
+    // The router denies a command whose keys follow from an index's definition.
+    if (result instanceof RkvError && isPermissionError(result) && entry.spec.group === 'search')
+      this.#context.aclLog.add(this.#client, result.user, result.denial);
     const out = silent ? null : this.#out;
     if (queued === null || !Array.isArray(result)) writeResult(this.#context, entry, result, out);
     else writeExecResult(this.#context, queued, result as Reply[], out);

@@ -126,7 +126,7 @@ export class Pipeline implements Requester {
     this.#client = client;
     this.#out = out;
     this.#connection = client.control;
-    this.replies = new ReplyQueue(context, client.control, out, () => this.#onProgress());
+    this.replies = new ReplyQueue(context, client, out, () => this.#onProgress());
   }
 
   /** Back-pressure: whether the connection may call `onCommand` now. */

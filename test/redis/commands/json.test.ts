@@ -49,6 +49,6 @@ it('lets clients discover the commands', async () => {
 
 it('says that the other modules of Redis 8 are unsupported', async () => {
   const client = await connect();
-  for (const name of 'FT.SEARCH bf.add CF.ADD CMS.QUERY TOPK.ADD TDIGEST.ADD TS.ADD'.split(' '))
+  for (const name of 'bf.add CF.ADD CMS.QUERY TOPK.ADD TDIGEST.ADD TS.ADD'.split(' '))
     expect(await client.call(name, 'k')).toMatch(/^-ERR unknown command '.*are unsupported/);
 });

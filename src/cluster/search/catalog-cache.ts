@@ -1,0 +1,99 @@
+/** A node's copy of the catalog of indexes. */
+
+import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { unwrapReply } from '../../api/reply.js';
+import { LINEARIZABLE } from '../../api/request.js';
+import type { ByteKey } from '../../common/bytes.js';
+import type { Clock } from '../../common/clock.js';
+import { formatInteger } from '../../common/decimal.js';
+import { FETCH_CATALOG, type FetchedCatalog } from '../../kv/commands/search.js';
+import { commandRequest } from '../../kv/request.js';
+import { decodeDefinition } from '../../storage/store/index/definition.js';
+import type { IndexDefinition } from '../../storage/store/index/types.js';
+import type { ClusterContext } from '../context.js';
+import { readLatestMetadata } from '../metadata/linearizable-read.js';
+import { executeAsync, type Routed, type Router } from '../router/types.js';
+
+/** The catalog at one moment. */
+export interface CatalogVersion {
+  /** 0 if there are no indexes. */
+  readonly revision: number;
+  /** In the order of their names. An index keeps its object from one version to the next. */
+  readonly indexes: ReadonlyMap<ByteKey, IndexDefinition>;
+}
+
+export const EMPTY_CATALOG: CatalogVersion = { revision: 0, indexes: new Map() };
+
+export const isListed = ({ indexes }: CatalogVersion, { name, id }: IndexDefinition): boolean =>
+  indexes.get(name)?.id === id;
+
+export interface ClusterVersion {
+  /** This node's view, which may lag. */
+  known(): number;
+  /** @throws {RkvError} If the metadata cannot be read in time. */
+  fetch(timeoutMs: number): Promise<number>;
+}
+
+export const clusterVersionOf = (cluster: ClusterContext): ClusterVersion => ({
+  known: () => cluster.meta.clusterVersion,
+  fetch: async (timeoutMs) => (await readLatestMetadata(cluster, timeoutMs)).clusterVersion,
+});
+
+/**
+ * Unlike the `FunctionCache`, this needs no lease. Every query visits the shard with the catalog, which
+ * refuses an outdated revision.
+ */
+export class CatalogCache {
+  /** May be outdated. */
+  latest = EMPTY_CATALOG;
+  readonly #router: Router;
+  readonly #clock: Clock;
+  readonly #version: ClusterVersion;
+
+  constructor(router: Router, clock: Clock, version: ClusterVersion) {
+    this.#router = router;
+    this.#clock = clock;
+    this.#version = version;
+  }
+
+  /** True if the cluster's version allows indexes. If false, `fetchClusterVersion` decides. */
+  get isKnownToBeEnabled(): boolean {
+    return this.#version.known() >= SEARCH_CLUSTER_VERSION;
+  }
+
+  /** Another node may have seen the version rise first, and have acknowledged an FT.CREATE already. */
+  fetchClusterVersion({ deadline }: Pick<Routed, 'deadline'>): Promise<number> {
+    return this.#version.fetch(deadline - this.#clock.monotonic());
+  }
+
+  /**
+   * Returns a version that includes every change acknowledged before the call.
+   *
+   * @throws {RkvError} If the catalog's shard does not answer by the deadline.
+   */
+  async fetch(request: Pick<Routed, 'deadline' | 'requester' | 'trace'>): Promise<CatalogVersion> {
+    if (
+      !this.isKnownToBeEnabled &&
+      (await this.fetchClusterVersion(request)) < SEARCH_CLUSTER_VERSION
+    )
+      return EMPTY_CATALOG;
+    const { deadline, requester, trace } = request;
+    const known = this.latest;
+    const args = [formatInteger(known.revision)];
+    const work = commandRequest({ name: FETCH_CATALOG, database: 0, args });
+    const routed = { work, requestId: null, read: LINEARIZABLE, deadline, requester, trace };
+    const [revision, encoded] = unwrapReply<FetchedCatalog>(
+      await executeAsync(this.#router, routed),
+    );
+    if (encoded === null) return known;
+    // If replies overtake each other, this installs an older version. The next query corrects that.
+    if (revision !== this.latest.revision) {
+      const definitions = encoded.map(decodeDefinition).map((each) => {
+        const old = this.latest.indexes.get(each.name);
+        return [each.name, old?.id === each.id ? old : each] as const;
+      });
+      this.latest = { revision, indexes: new Map(definitions) };
+    }
+    return this.latest;
+  }
+}

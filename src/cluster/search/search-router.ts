@@ -1,0 +1,300 @@
+/**
+ * Runs the commands on secondary indexes, and passes all other requests to the router behind it.
+ *
+ * A query takes its index from this node's copy of the catalog. It is authorized and parsed here, sent
+ * to every shard, and merged. The shard with the catalog refuses it if the copy was outdated, and the
+ * query then starts over with a new copy.
+ *
+ * @see docs/adr/0065-secondary-indexes.md
+ */
+
+import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { MAX_REPLY_BYTES } from '../../api/limits.js';
+import { errorReply, OK, type Reply, replyBytes, setReply } from '../../api/reply.js';
+import { LINEARIZABLE } from '../../api/request.js';
+import type { IndexStats } from '../../api/search.js';
+import { type ByteKey, fromByteKey } from '../../common/bytes.js';
+import { needsClusterVersion, type RkvError, toRkvError } from '../../common/errors.js';
+import type { StepRunner } from '../../common/steps.js';
+import type { MonoMs } from '../../common/time.js';
+import { type Access, run } from '../../kv/access/access.js';
+import { REDIS } from '../../kv/access/categories.js';
+import { aclCommands } from '../../kv/access/command-accesses.js';
+import { arg } from '../../kv/commands/args.js';
+import {
+  deletesDocuments,
+  indexAccesses,
+  indexName,
+  NO_INDEX_TO_DROP,
+} from '../../kv/commands/search.js';
+import { CommandError } from '../../kv/handler/errors.js';
+import type { OperationOf } from '../../kv/operation.js';
+import { type CommandRequest, commandsOf, isImportBatch, type Request } from '../../kv/request.js';
+import { schemaOf } from '../../kv/search/definition.js';
+import { mergeResults } from '../../kv/search/merge.js';
+import { infoReply, searchReply } from '../../kv/search/replies.js';
+import { parseSearch } from '../../kv/search/search-args.js';
+import type { Search, SearchResult } from '../../kv/search/types.js';
+import type { MemoryBudget } from '../../memory/budget.js';
+import type { IndexDefinition } from '../../storage/store/index/types.js';
+import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';
+import type { CatalogVersion } from './catalog-cache.js';
+import { dropIndex } from './drop-index.js';
+import { IndexReader, type IndexReaderDeps, isRestart, type Restart } from './index-reader.js';
+import { SearchLimits } from './search-limits.js';
+
+interface Deps extends IndexReaderDeps {
+  readonly router: Router;
+  readonly scheduler: StepRunner;
+  readonly memory: MemoryBudget;
+  /** Called after this node has created or dropped an index. */
+  readonly onCatalogChanged: () => void;
+}
+
+/** An index, and the revision of the catalog that lists it. */
+interface Target {
+  readonly index: IndexDefinition;
+  readonly catalogRevision: number;
+}
+
+/** Sends a query that has been checked to the shards. */
+type Query = (routed: Routed) => Promise<Reply | Restart>;
+
+/** A larger query is parsed, and larger parts are merged, within the time slice that requests share. */
+const MAX_UNSCHEDULED_QUERY_BYTES = 2 * 1024;
+const MAX_UNSCHEDULED_RESULT_BYTES = 64 * 1024;
+
+const REPLY_TOO_LARGE = errorReply(
+  'REPLY_TOO_LARGE',
+  `ERR the reply would exceed ${MAX_REPLY_BYTES} bytes; request fewer results with LIMIT, or fewer fields with RETURN`,
+);
+
+function usesCatalog(request: Request): boolean {
+  if (request.kind === 'command') return request.spec.usesCatalog === true;
+  return request.kind !== 'once' && request.members.some(usesCatalog);
+}
+
+/** Redis has a different text for each command, and clients compare them. */
+const unknownIndex = (command: string, name: ByteKey): Reply =>
+  errorReply(
+    'NOT_FOUND',
+    command === 'ft.info' ? 'Unknown index name' : `${name.slice(0, 128)}: no such index`,
+  );
+
+/**
+ * Returns the denial, or null. The command is checked again, because one of the user's selectors must
+ * allow both it and the keys.
+ */
+function authorize(
+  { authority }: Routed,
+  { spec, args }: CommandRequest,
+  { prefixes }: IndexDefinition,
+  mode: 'read' | 'write' | 'delete',
+): RkvError | null {
+  if (authority === undefined) return null;
+  const accesses: Access[] = [
+    { kind: 'run', commands: aclCommands(spec, args), firstArg: args[0] },
+  ];
+  accesses.push(...indexAccesses(prefixes, mode === 'read' ? 'read' : 'write'));
+  if (mode === 'delete') accesses.push(run(REDIS.del), ...indexAccesses(prefixes, 'write'));
+  return authority.check(accesses);
+}
+
+const sumStats = (parts: readonly IndexStats[]): IndexStats =>
+  parts.reduce((a, b) => ({
+    documents: a.documents + b.documents,
+    failures: a.failures + b.failures,
+    postings: a.postings + b.postings,
+    bytes: a.bytes + b.bytes,
+    buckets: a.buckets + b.buckets,
+    readyBuckets: a.readyBuckets + b.readyBuckets,
+    pendingKeys: a.pendingKeys + b.pendingKeys,
+  }));
+
+function mergedReply(search: Search, parts: readonly SearchResult[]): Reply {
+  const merged = mergeResults(search, parts);
+  let bytes = 0;
+  for (const { key, fields } of merged.hits) bytes += replyBytes([key, fields]);
+  return bytes > MAX_REPLY_BYTES ? REPLY_TOO_LARGE : searchReply(search, merged);
+}
+
+export class SearchRouter implements Router {
+  readonly #deps: Deps;
+  readonly #reader: IndexReader;
+  readonly #limits: SearchLimits;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#reader = new IndexReader(deps);
+    this.#limits = new SearchLimits(deps.routing.clock, deps.memory);
+  }
+
+  execute(routed: Routed, done: (response: RoutedResponse) => void): void {
+    if (!usesCatalog(routed.work)) this.#deps.router.execute(routed, done);
+    else {
+      this.#dispatch(routed).then(done, (thrown) =>
+        done(thrown instanceof CommandError ? thrown.reply : toRkvError(thrown)),
+      );
+    }
+  }
+
+  async #dispatch(routed: Routed): Promise<RoutedResponse> {
+    const { work } = routed;
+    if (work.kind !== 'command') {
+      // An importer has access to all keys, so its commands need no check that depends on a definition.
+      if (isImportBatch(work)) return this.#forward(routed);
+      const name = [...commandsOf(work)].find(usesCatalog)?.name;
+      return errorReply('NOT_ALLOWED', `ERR '${name}' is not allowed in a transaction`);
+    }
+    switch (work.name) {
+      case 'ft.search':
+      case 'ft.info':
+        return await this.#query(routed, work);
+      case 'ft._list':
+        return this.#list(routed, work);
+      case 'ft.dropindex':
+        return this.#drop(routed, work);
+      default:
+        return this.#forward(routed);
+    }
+  }
+
+  /**
+   * Throws `CONFLICT` below the gate. This is not left to the handlers: a leader of 1.0.0 does not know
+   * their commands, and a later one may not have heard yet that the version has risen.
+   */
+  async #requireClusterVersion(routed: Routed): Promise<void> {
+    const version = await this.#deps.catalog.fetchClusterVersion(routed);
+    if (version >= SEARCH_CLUSTER_VERSION) return;
+    const message = needsClusterVersion('an index', SEARCH_CLUSTER_VERSION, version);
+    throw new CommandError(`ERR ${message}`, 'CONFLICT');
+  }
+
+  /** Sends a request whose commands have handlers to the catalog's shard. */
+  async #forward(routed: Routed): Promise<RoutedResponse> {
+    const { router, catalog, onCatalogChanged } = this.#deps;
+    if (!catalog.isKnownToBeEnabled) await this.#requireClusterVersion(routed);
+    const response = await executeAsync(router, routed);
+    if (response === OK) onCatalogChanged();
+    return response;
+  }
+
+  async #list(routed: Routed, command: CommandRequest): Promise<RoutedResponse> {
+    const { indexes } = await this.#deps.catalog.fetch(routed);
+    const names: Reply[] = [];
+    for (const index of indexes.values()) {
+      const denial = authorize(routed, command, index, 'read');
+      if (denial === null) names.push(fromByteKey(index.name));
+      else if (denial.code !== 'NOT_ALLOWED') return denial;
+    }
+    return setReply(names);
+  }
+
+  async #drop(routed: Routed, command: CommandRequest): Promise<RoutedResponse> {
+    const { catalog, onCatalogChanged } = this.#deps;
+    const { name, args } = command;
+    const withDocuments = deletesDocuments(args);
+    const isEnabled =
+      catalog.isKnownToBeEnabled ||
+      (await catalog.fetchClusterVersion(routed)) >= SEARCH_CLUSTER_VERSION;
+    if (!isEnabled) return NO_INDEX_TO_DROP.reply;
+    const index = (await catalog.fetch(routed)).indexes.get(indexName(args));
+    const denial = index && authorize(routed, command, index, withDocuments ? 'delete' : 'write');
+    if (denial) {
+      if (denial.code === 'NOT_ALLOWED') routed.onAudit?.(name, true, 0);
+      return denial;
+    }
+    const deps = { ...this.#deps, reader: this.#reader };
+    const response = await dropIndex(deps, routed, arg(args, 0), index, withDocuments);
+    if (response === OK) onCatalogChanged();
+    return response;
+  }
+
+  /** FT.SEARCH and FT.INFO. An error that depends on the definition counts only if the copy is fresh. */
+  async #query(original: Routed, command: CommandRequest): Promise<RoutedResponse> {
+    const { catalog, scheduler } = this.#deps;
+    let routed = original;
+    let version = catalog.latest;
+    let isFresh = false;
+    for (;;) {
+      const prepare = () => this.#prepare(routed, command, version);
+      const query =
+        command.bytes > MAX_UNSCHEDULED_QUERY_BYTES ? await scheduler.runTimed(prepare) : prepare();
+      const { revision } = version;
+      if (typeof query === 'function') {
+        const result = await query(routed);
+        // A query that has waited may have seen keys that were written after a revocation.
+        if (!isRestart(result)) return routed.authority?.recheck() ?? result;
+        if (result === 'resharded' || isFresh) await this.#reader.pause(routed);
+        if (result === 'resharded') continue;
+      } else if (isFresh) return query;
+      version = await catalog.fetch(routed);
+      isFresh = true;
+      // If the copy was right, a stale read has met a replica that lacks the latest change.
+      if (version.revision === revision && routed.read.kind === 'stale')
+        routed = { ...routed, read: LINEARIZABLE };
+    }
+  }
+
+  /** Looks up the index, and authorizes and parses the command. Returns the query, or its error. */
+  #prepare(
+    routed: Routed,
+    command: CommandRequest,
+    { indexes, revision }: CatalogVersion,
+  ): Query | RoutedResponse {
+    const name = indexName(command.args);
+    const index = indexes.get(name);
+    if (index === undefined) return unknownIndex(command.name, name);
+    const denial = authorize(routed, command, index, 'read');
+    if (denial !== null) return denial;
+    const target = { index, catalogRevision: revision };
+    if (command.name === 'ft.info') return (settings) => this.#info(settings, target);
+    const args = command.args.slice(1);
+    try {
+      const search = parseSearch(schemaOf(index), args);
+      return (settings) => this.#search(settings, target, search, args);
+    } catch (thrown) {
+      if (thrown instanceof CommandError) return thrown.reply;
+      throw thrown;
+    }
+  }
+
+  async #search(
+    routed: Routed,
+    { index, catalogRevision }: Target,
+    search: Search,
+    args: readonly Uint8Array[],
+  ): ReturnType<Query> {
+    const { routing, scheduler } = this.#deps;
+    const { user } = routed;
+    let settings = routed;
+    if (search.timeoutMs !== null) {
+      const deadline = Math.min(routed.deadline, routing.clock.monotonic() + search.timeoutMs);
+      settings = { ...routed, deadline: deadline as MonoMs, requester: undefined };
+    }
+    const permit = await this.#limits.acquire(index, search, settings);
+    try {
+      const parts = await this.#reader.readAll<OperationOf<'search'>>(
+        (buckets) => ({ kind: 'search', index, catalogRevision, user, buckets, args }),
+        settings,
+        permit.hold,
+      );
+      if (isRestart(parts)) return parts;
+      if (permit.bytes <= MAX_UNSCHEDULED_RESULT_BYTES) return mergedReply(search, parts);
+      return await scheduler.runTimed(() => mergedReply(search, parts));
+    } finally {
+      permit.release();
+    }
+  }
+
+  async #info(routed: Routed, { index, catalogRevision }: Target): ReturnType<Query> {
+    const { user } = routed;
+    const parts = await this.#reader.readAll(
+      (buckets) => ({ kind: 'index-info', index, catalogRevision, user, buckets }),
+      routed,
+    );
+    if (isRestart(parts)) return parts;
+    const lastFailure = parts.find((part) => part.lastFailure !== null)?.lastFailure ?? null;
+    return infoReply(index, sumStats(parts), lastFailure);
+  }
+}

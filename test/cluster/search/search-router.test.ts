@@ -1,0 +1,328 @@
+/** The search router over a real catalog, and two shards whose answers the test controls. */
+
+import { describe, expect, it } from 'vitest';
+import { LEASE, LINEARIZABLE } from '../../../src/api/request.js';
+import type { IndexStats } from '../../../src/api/search.js';
+import type { RangeOperation } from '../../../src/cluster/router/operation-client.js';
+import type { ShardResponse } from '../../../src/cluster/router/shard-request.js';
+import { executeAsync, type Routed } from '../../../src/cluster/router/types.js';
+import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
+import { SearchRouter } from '../../../src/cluster/search/search-router.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { MonoMs } from '../../../src/common/time.js';
+import type { IndexOutcome, OperationOf } from '../../../src/kv/operation.js';
+import { batchRequest, commandRequest, type Request } from '../../../src/kv/request.js';
+import { CATALOG_KEY } from '../../../src/kv/search/catalog.js';
+import { MemoryBudget } from '../../../src/memory/budget.js';
+import { Caller } from '../../../src/server/auth/caller.js';
+import { RequestScheduler } from '../../../src/server/scheduler.js';
+import { epoch, groupId, nodeId } from '../../../src/shard/ids.js';
+import { command, MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
+import { manualClock } from '../../support/manual-clock.js';
+
+type Work = OperationOf<'search' | 'index-info' | 'index-keys'>;
+type Answer = ShardResponse | Promise<ShardResponse>;
+
+const CREATE = 'FT.CREATE orders PREFIX 1 order: SCHEMA status TAG';
+const FILLING: IndexStats = {
+  documents: 5,
+  failures: 0,
+  postings: 0,
+  bytes: 0,
+  buckets: 128,
+  readyBuckets: 32,
+  pendingKeys: 0,
+};
+
+const answer = (result: IndexOutcome<unknown>): ShardResponse => ({ kind: 'completed', result });
+const ok = (value: unknown) => answer({ outcome: 'ok', value });
+const NOT_READY = answer({ outcome: 'not-ready', stats: FILLING });
+const handover = (reason: string) => ({ kind: 'handover', reason }) as ShardResponse;
+const found = (key: string, ...fields: Uint8Array[]) =>
+  ok({ total: 1, hits: [{ key, score: 0, sortKey: null, distance: null, fields }] });
+const parse = (line: string) => command(...(line.split(' ') as [string]));
+
+function setup(memory = new MemoryBudget()) {
+  const clock = manualClock(0, setImmediate);
+  const keyspace = new MemoryKeyspace();
+  const state = {
+    firstBuckets: [0, 128],
+    version: 14,
+    requests: [] as Routed[],
+    sent: [] as Routed<Work>[],
+    shard: (work: Work): Answer => found(`order:${work.buckets.first}`),
+    catalogShard: (routed: Routed) => keyspace.execute(routed.work),
+  };
+  const inner = {
+    execute(routed: Routed, done: (reply: ReturnType<typeof state.catalogShard>) => void) {
+      state.requests.push(routed);
+      done(state.catalogShard(routed));
+    },
+  };
+  const version = { known: () => state.version, fetch: async () => state.version };
+  const router = new SearchRouter({
+    router: inner,
+    catalog: new CatalogCache(inner, clock, version),
+    scheduler: new RequestScheduler(clock),
+    memory,
+    onCatalogChanged: () => undefined,
+    routing: {
+      clock,
+      node: nodeId(1),
+      leader: () => nodeId(1),
+      alive: () => true,
+      firstBuckets: () => state.firstBuckets,
+      route: () => ({
+        group: groupId(1),
+        range: { first: 0, last: 255 },
+        rangeEpoch: epoch(1),
+        nodes: [1, 2, 3].map(nodeId),
+      }),
+    },
+    operations: {
+      async sendToShard(routed: Routed<RangeOperation>) {
+        const work = routed.work as Work;
+        state.sent.push({ ...routed, work });
+        const isStale = work.catalogRevision !== keyspace.meta(CATALOG_KEY)?.revision;
+        return work.buckets.first === 0 && isStale
+          ? answer({ outcome: 'stale-catalog' })
+          : state.shard(work);
+      },
+    },
+  });
+  const start = (line: string | Request, fields: Partial<Routed> = {}) =>
+    executeAsync(router, {
+      work: typeof line === 'string' ? commandRequest(parse(line)) : line,
+      requestId: null,
+      read: LINEARIZABLE,
+      deadline: (clock.monotonic() + 1000) as MonoMs,
+      ...fields,
+    });
+  /** Advances the clock until there is a reply. Of a search, returns the one for RESP2. */
+  async function run(line: string | Request, fields: Partial<Routed> = {}): Promise<unknown> {
+    const pending = start(line, fields);
+    for (;;) {
+      const idle = new Promise<undefined>((resolve) => setImmediate(resolve, undefined));
+      const response = await Promise.race([pending, idle]);
+      if (response instanceof RkvError) return `${response.code} ${response.message}`;
+      const isByProtocol = (response as { kind?: string })?.kind === 'by-protocol';
+      if (response !== undefined)
+        return isByProtocol ? (plain(response) as unknown[])[0] : plain(response);
+      clock.advance(20);
+    }
+  }
+  /** Changes the catalog as another node would. */
+  const elsewhere = (...lines: string[]) => {
+    keyspace.advance(1);
+    for (const line of lines) keyspace.execute(parse(line));
+  };
+  elsewhere(CREATE);
+  return { keyspace, state, start, run, elsewhere };
+}
+
+const SEARCH = 'FT.SEARCH orders * NOCONTENT';
+const BOTH = [2, 'order:0', 'order:128'];
+
+describe('a search', () => {
+  it("goes to every shard in the client's read mode, and reads the catalog only once", async () => {
+    const { run, state } = setup();
+    for (let i = 0; i < 2; i++) expect(await run(SEARCH, { read: LEASE })).toEqual(BOTH);
+    expect(state.requests).toHaveLength(1);
+    expect(state.sent.slice(2)).toMatchObject([
+      { read: LEASE, work: { buckets: { first: 0, last: 127 } } },
+      { read: LEASE, work: { buckets: { first: 128, last: 255 } } },
+    ]);
+  });
+
+  it('reports no error that follows from an outdated definition', async () => {
+    const { run, elsewhere } = setup();
+    await run(SEARCH);
+    elsewhere('FT.DROPINDEX orders', 'FT.CREATE orders SCHEMA total NUMERIC');
+    expect(await run(`${SEARCH} SORTBY total`)).toEqual(BOTH);
+    elsewhere('FT.DROPINDEX orders');
+    expect(await run(SEARCH)).toBe('-orders: no such index');
+    expect(await run('FT.INFO orders')).toBe('-Unknown index name');
+    expect(await run('FT.DROPINDEX orders')).toBe('-Unknown Index name');
+    elsewhere(CREATE);
+    expect(await run(SEARCH)).toEqual(BOTH);
+  });
+
+  it('keeps no part from before a merge', async () => {
+    const { run, state } = setup();
+    state.shard = ({ buckets }) => {
+      if (buckets.first === 0) return found(`up-to-${buckets.last}`);
+      state.firstBuckets = [0];
+      return handover('spans-shards');
+    };
+    expect(await run(SEARCH)).toEqual([1, 'up-to-255']);
+  });
+
+  it('asks a shard again that has met locks', async () => {
+    const { run, state } = setup();
+    const { shard } = state;
+    state.shard = (work) => (state.sent.length === 2 ? handover('shard-declined') : shard(work));
+    expect(await run(SEARCH)).toEqual(BOTH);
+    expect(state.sent).toHaveLength(3);
+  });
+
+  it('tries the replicas in turn while an index fills, and then reports the progress', async () => {
+    const { run, state } = setup();
+    state.firstBuckets = [0];
+    state.shard = () => NOT_READY;
+    expect(await run(SEARCH)).toMatch(/^NOT_READY index 'orders' is still being filled \(25%/);
+    expect(state.sent.slice(0, 4).map((each) => each.firstReplica)).toEqual([undefined, 2, 3, 1]);
+    expect(String(await run('FT.INFO orders'))).toMatch(/indexing,1,percent_indexed,0\.25/);
+  });
+
+  it('stops waiting for an index that has been dropped', async () => {
+    const { run, state, elsewhere } = setup();
+    state.shard = ({ buckets }) => {
+      if (buckets.first === 0) return found('order:0');
+      elsewhere('FT.DROPINDEX orders');
+      return NOT_READY;
+    };
+    expect(await run(SEARCH)).toBe('-orders: no such index');
+  });
+
+  it('fails as a whole if one shard fails', async () => {
+    const { run, state } = setup();
+    const failed = answer({ outcome: 'failed', code: 'LIMIT', message: 'too broad' });
+    state.shard = ({ buckets }) => (buckets.first === 0 ? found('order:0') : failed);
+    expect(await run(SEARCH)).toBe('LIMIT too broad');
+  });
+
+  it('does not queue behind large searches, or those of another index', async () => {
+    const { run, start, state, elsewhere } = setup();
+    elsewhere('FT.CREATE other SCHEMA status TAG');
+    await run(SEARCH);
+    const { shard } = state;
+    state.shard = () => new Promise(() => undefined);
+    state.sent = [];
+    for (let i = 0; i < 300; i++)
+      for (const line of [`${SEARCH} LIMIT 0 5000`, 'FT.SEARCH other *']) void start(line);
+    await new Promise(setImmediate);
+    expect(state.sent).toHaveLength(2 * (8 + 256));
+    state.shard = shard;
+    expect(await run(SEARCH)).toEqual(BOTH);
+  });
+
+  it('limits the memory of its parts, and frees it', async () => {
+    const memory = new MemoryBudget(4 * 1024 * 1024);
+    const { run, state } = setup(memory);
+    state.shard = () => found('order:1', Buffer.from('f'), Buffer.alloc(600_000));
+    expect(await run('FT.SEARCH orders *')).toMatch(/^LIMIT the results of all shards exceed/);
+    state.firstBuckets = [0];
+    expect(await run('FT.SEARCH orders *')).toHaveLength(3);
+    expect(memory.freeBytes).toBe(memory.sharedBytes);
+  });
+});
+
+describe('FT.DROPINDEX with DD', () => {
+  function withDocuments(count: number) {
+    const context = setup();
+    const { keyspace, state } = context;
+    for (let i = 0; i < count; i++) keyspace.run('hset', `order:${i}`, 'status', 'open');
+    const list = () =>
+      keyspace
+        .keys()
+        .map((key) => ({ key, revision: (keyspace.run('rkv.revision', key) as number[])[0] }));
+    state.firstBuckets = [0];
+    state.shard = () => ok({ keys: list(), nextBucket: null });
+    return { ...context, list };
+  }
+
+  it('spares a key that has been written since it was listed', async () => {
+    const { run, state, keyspace, list } = withDocuments(300);
+    state.shard = () => {
+      const keys = list();
+      keyspace.run('set', 'order:7', 'no longer a hash');
+      return ok({ keys, nextBucket: null });
+    };
+    expect(await run('FT.DROPINDEX orders DD')).toBe('OK');
+    expect(keyspace.keys()).toEqual(['order:7']);
+    expect(await run('FT._LIST')).toEqual([]);
+  });
+
+  it('deletes nothing if an earlier try has found another index of that name', async () => {
+    const { run, state, keyspace } = withDocuments(3);
+    const earlierId = 95;
+    state.catalogShard = ({ work }) => (work.isWrite ? earlierId : keyspace.execute(work));
+    expect(await run('FT.DROPINDEX orders DD')).toBe('OK');
+    expect(state.sent).toEqual([]);
+  });
+
+  it('deletes nothing that was listed after the index was replaced', async () => {
+    const { run, state, keyspace, elsewhere, list } = withDocuments(3);
+    state.shard = () => {
+      elsewhere('FT.DROPINDEX orders', CREATE);
+      return ok({ keys: list(), nextBucket: null });
+    };
+    expect(await run('FT.DROPINDEX orders DD')).toBe('OK');
+    expect(keyspace.keys()).toHaveLength(3);
+    expect(await run('FT._LIST')).toEqual(['orders']);
+  });
+
+  it('keeps the index if it fails halfway, and says so', async () => {
+    const { run, state, list } = withDocuments(3);
+    state.shard = () =>
+      list().length === 3 ? ok({ keys: list().slice(1), nextBucket: 9 }) : NOT_READY;
+    expect(await run('FT.DROPINDEX orders DD')).toMatch(/^OUTCOME_UNKNOWN 2 documents were/);
+    expect(await run('FT._LIST')).toEqual(['orders']);
+  });
+});
+
+describe('permissions', () => {
+  const user = (readKeys: string[], writeKeys: string[], ...rules: string[]) => ({
+    authority: new Caller('ann', {
+      rights: ['+@all', ...rules],
+      readKeys,
+      writeKeys,
+      channels: [],
+    }),
+  });
+  const DENIED = /^NOT_ALLOWED/;
+
+  it('require read access to every key of every prefix', async () => {
+    const { run, elsewhere } = setup();
+    elsewhere('FT.CREATE both PREFIX 2 order: user: SCHEMA status TAG');
+    const reader = user(['order:*'], []);
+    expect(await run(SEARCH, reader)).toEqual(BOTH);
+    expect(await run('FT._LIST', reader)).toEqual(['orders']);
+    for (const line of ['FT.SEARCH both @nonsense:[', 'FT.INFO both'])
+      expect(await run(line, reader)).toMatch(DENIED);
+    expect(await run(SEARCH, user(['order:1*'], []))).toMatch(DENIED);
+  });
+
+  it('are checked again for an index that has been replaced', async () => {
+    const { run, elsewhere } = setup();
+    const reader = user(['order:*'], []);
+    await run(SEARCH, reader);
+    elsewhere('FT.DROPINDEX orders', 'FT.CREATE orders SCHEMA status TAG');
+    expect(await run(SEARCH, reader)).toMatch(DENIED);
+  });
+
+  it('require write access to create or drop an index, and DEL for DD', async () => {
+    const { run } = setup();
+    const reader = user(['order:*'], ['order:1*']);
+    const writer = user(['order:*'], ['order:*'], '-del');
+    const create = commandRequest(parse(CREATE));
+    expect(reader.authority.checkRequest(create)?.message).toMatch(/starts with 'order:'/);
+    expect(writer.authority.checkRequest(create)).toBeNull();
+    expect(await run('FT.DROPINDEX orders', reader)).toMatch(DENIED);
+    expect(await run('FT.DROPINDEX orders DD', writer)).toMatch(/'del' command/);
+    expect(await run(batchRequest([commandRequest(parse('FT.DROPINDEX orders'))]), reader)).toMatch(
+      /not allowed in a transaction/,
+    );
+    expect(await run('FT.DROPINDEX orders', writer)).toBe('OK');
+  });
+});
+
+it('sends nothing below cluster version 14', async () => {
+  const { run, state } = setup();
+  state.version = 13;
+  expect(await run(CREATE)).toMatch(/needs cluster version 14, but the cluster is at 13; upgrade/);
+  expect(await run('FT._LIST')).toEqual([]);
+  expect(await run(SEARCH)).toBe('-orders: no such index');
+  expect(await run('FT.DROPINDEX orders DD')).toBe('-Unknown Index name');
+  expect([...state.requests, ...state.sent]).toEqual([]);
+});
