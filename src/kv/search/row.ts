@@ -34,6 +34,8 @@ export const VALUE_SEPARATOR_CODE = 0;
 export const FIRST_WORD_CODE = 1;
 export const SORT_KEY_IS_FIRST_TAG = 0;
 
+const NOT_DECODED = new Uint32Array(0);
+
 /** A cursor over one document's sections. */
 export class Row extends ByteReader {
   readonly analysis: Analysis;
@@ -92,9 +94,9 @@ export class Row extends ByteReader {
 /** The words of one TEXT field in one document. */
 export class RowText {
   /** The code of each word of the text. Empty until `decode` has run. */
-  readonly codes: number[] = [];
+  codes: Uint32Array = NOT_DECODED;
   /** How often each code occurs. Empty until `decode` has run. */
-  counts: Uint32Array = NO_COUNTS;
+  counts: Uint32Array = NOT_DECODED;
   readonly #row: Row;
   readonly #field: TextField;
   readonly #terms: readonly ByteKey[];
@@ -143,15 +145,19 @@ export class RowText {
 
   /** Fills `codes` and `counts`, unless it has done so before. */
   *decode(work: Work): Steps {
-    if (this.counts !== NO_COUNTS) return;
+    if (this.counts !== NOT_DECODED) return;
     const row = this.#row;
     this.counts = new Uint32Array(this.#codeOffset + this.#seek(stemTerm(this.#field, '')));
+    // A code takes at least one byte.
+    const codes = new Uint32Array(Math.max(0, this.#end - this.#start));
+    let length = 0;
     for (row.offset = this.#start; row.offset < this.#end; ) {
       const code = row.varint();
-      this.codes.push(code);
+      codes[length++] = code;
       this.counts[code]!++;
       if (work.add(ITEM_UNITS / 8)) yield;
     }
+    this.codes = codes.subarray(0, length);
   }
 
   /** The index of the first term that is not less than `term`. */
@@ -159,5 +165,3 @@ export class RowText {
     return partitionPoint(this.#terms.length, (index) => this.#terms[index]! < term);
   }
 }
-
-const NO_COUNTS = new Uint32Array(0);
