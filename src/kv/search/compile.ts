@@ -3,10 +3,10 @@
 import type { ByteKey } from '../../common/bytes.js';
 import type { Steps } from '../../common/steps.js';
 import { type Area, coveringRanges, distance, toPoint } from '../encodings/geohash.js';
-import { CommandError } from '../handler/errors.js';
 import { foldCase } from './case-fold.js';
 import { type Condition, NO_MATCH, NOTHING } from './condition.js';
 import { compilePattern, type PatternMatcher } from './patterns.js';
+import { queryTooLarge } from './query-lexer.js';
 import type { Row } from './row.js';
 import { numberRange, prefixRange, tagTerm, termRange, unionOf } from './terms.js';
 import { TextConditions } from './text-conditions.js';
@@ -17,8 +17,6 @@ import { ITEM_UNITS, type Work } from './work.js';
 
 type QueryOf<Kind extends Query['kind']> = Query & { readonly kind: Kind };
 
-/** Counted after parameters have been substituted, since one can be used many times. */
-const MAX_PATTERN_BYTES = 64 * 1024;
 /** Each is a seek in the postings. A word counts once for each field in which it is searched. */
 const MAX_LOOKUPS = 8192;
 /** A comparison with a fuzzy word cannot be suspended. */
@@ -53,16 +51,12 @@ export function* compileQuery(
   return { condition, text: compiler.text, namedRanges: compiler.namedRanges };
 }
 
-const overLimit = (limit: string): CommandError =>
-  new CommandError(`ERR the query exceeds the limit of ${limit}`, 'LIMIT');
-
 class Compiler {
   readonly text: TextConditions;
   readonly namedRanges: VectorQuery[] = [];
   readonly #stopWords: ReadonlySet<ByteKey>;
   readonly #isScored: boolean;
   readonly #work: Work;
-  #patternBytes = 0;
   #lookups = 0;
 
   constructor(schema: Schema, isScored: boolean, work: Work) {
@@ -75,7 +69,6 @@ class Compiler {
   /** Returns null for a query of only stop words. Its parent then acts as if it were not there. */
   *compile(query: Query): Steps<Condition | null> {
     const work = this.#work;
-    if (work.add(16 * ITEM_UNITS)) yield;
     switch (query.kind) {
       case 'all':
         return { clauses: [], test: () => 1 };
@@ -86,6 +79,8 @@ class Compiler {
         for (const child of query.children) {
           const condition = yield* this.compile(child);
           if (condition !== null) children.push(condition);
+          const ranges = condition?.clauses.reduce((sum, clause) => sum + clause.length, 0) ?? 0;
+          if (work.add(8 * ITEM_UNITS * (1 + ranges))) yield;
         }
         if (children.length <= 1) return children[0] ?? null;
         return query.kind === 'and' ? allOf(children, work) : anyOf(children, this.#isScored, work);
@@ -170,17 +165,15 @@ class Compiler {
   }
 
   #normalize(pattern: Pattern, isCaseSensitive: boolean): Pattern {
-    this.#patternBytes += pattern.text.length;
-    if (this.#patternBytes > MAX_PATTERN_BYTES)
-      throw overLimit(`${MAX_PATTERN_BYTES} bytes of words and tags`);
     if (pattern.kind === 'fuzzy' && pattern.text.length > MAX_FUZZY_BYTES)
-      throw overLimit(`${MAX_FUZZY_BYTES} bytes in a fuzzy word`);
+      throw queryTooLarge(MAX_FUZZY_BYTES, 'bytes in a fuzzy word');
     return isCaseSensitive ? pattern : { ...pattern, text: foldCase(pattern.text) };
   }
 
   #countLookups(count: number): void {
     this.#lookups += count;
-    if (this.#lookups > MAX_LOOKUPS) throw overLimit(`${MAX_LOOKUPS} pairs of a word and a field`);
+    if (this.#lookups > MAX_LOOKUPS)
+      throw queryTooLarge(MAX_LOOKUPS, 'pairs of a word and a field');
   }
 }
 

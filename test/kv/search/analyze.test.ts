@@ -52,14 +52,14 @@ describe('analyze', () => {
       `0300${hex('foxes')}`,
       `0300${hex('ox')}`,
       `0301${hex('fox')}`,
-      '04c328b871cd3aae16',
+      '04c328b8722a0ef454',
     ]);
     expect(Buffer.from(analysis.data).toString('hex')).toBe(
       [
         `000804${hex('b,A')}01${hex('b')}01${hex('a')}`,
         '0208c000000000000000',
         `031410${hex('foxes or ox, ox')}00010202`,
-        '04084328b871cd3aae16',
+        '04084328b8722a0ef454',
         '05080000803f000000c0',
       ].join(''),
     );
