@@ -8,7 +8,7 @@ import { OK } from '../../api/reply.js';
 import { requestBytes } from '../../api/request.js';
 import { MAX_CATALOG_BYTES } from '../../api/search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { type Access, scanPrefix } from '../access/access.js';
+import { type Access, SCAN_ALL, scanPrefix } from '../access/access.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { CATALOG_TOO_LARGE, Catalog } from '../search/catalog.js';
 import { createDefinition } from '../search/definition.js';
@@ -149,6 +149,7 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(1), or O(N) with N indexes',
     summary: 'Returns the revision of the catalog of indexes and, if it differs, all definitions.',
     usage: 'revision',
+    accesses: () => [SCAN_ALL],
     handler(txn, args): FetchedCatalog {
       const catalog = new Catalog(txn);
       const { revision } = catalog;
@@ -164,6 +165,7 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Removes an index if it has this ID, or with CHECK only compares it. Returns the ID.',
     usage: 'index id [CHECK]',
+    accesses: () => [{ kind: 'write-all' }, SCAN_ALL],
     handler(txn, args) {
       const isCheck = args.length === 3 && optionToken(args[2]) === 'CHECK';
       if (args.length > 2 && !isCheck) throw SYNTAX_ERROR;

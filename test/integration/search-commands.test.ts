@@ -1,0 +1,130 @@
+/** The FT.* commands on a real cluster with four shards, through every API. */
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import type { Client } from '../../src/client/client.js';
+import { connect } from '../../src/client/connect.js';
+import { type Plain, RespClient } from '../redis/support/resp-client.js';
+import { type LocalCluster, useSandbox } from './support.js';
+import { grpcEndpoints, spreadLeaders } from './writers.js';
+
+const CREATE = 'FT.CREATE orders ON HASH PREFIX 1 order: SCHEMA status TAG total NUMERIC';
+const TOP = 'FT.SEARCH orders @status:{open} SORTBY total DESC LIMIT 1 2 NOCONTENT';
+const TOP_REPLY = [20, 'order:36', 'order:34'];
+const COUNT = 'FT.SEARCH orders * LIMIT 0 0';
+
+const sandbox = useSandbox('all');
+let cluster: LocalCluster;
+let client: Client;
+
+const address = (node: number, listener: string) => cluster.nodes[node - 1]!.addresses[listener]!;
+
+async function open(node: number, listener = 'redis') {
+  const connection = await RespClient.connect(address(node, listener));
+  onTestFinished(() => connection.close());
+  const all = (...lines: string[]) => connection.pipeline(lines.map((line) => line.split(' ')));
+  return { all, run: async (line: string): Promise<Plain> => (await all(line))[0] as Plain };
+}
+
+const orders = (count: number, first = 0): string[] =>
+  Array.from({ length: count }, (_, i) => first + i).map(
+    (i) => `HSET order:${i} status ${i % 2 ? 'paid' : 'open'} total ${i}`,
+  );
+
+beforeAll(async () => {
+  cluster = await sandbox.up();
+  await spreadLeaders(cluster);
+  client = await connect({ endpoints: grpcEndpoints(cluster), timeoutMs: 60_000 });
+});
+afterAll(() => client?.close());
+
+beforeEach(async () => {
+  const replies = await (await open(1)).all('FLUSHALL', ...orders(20), CREATE, ...orders(20, 20));
+  expect(replies[21]).toBe('+OK');
+});
+
+it('answers for the whole cluster on every node and port, in both protocols', async () => {
+  for (const node of [1, 2, 3]) {
+    for (const listener of ['redis', 'redisCluster']) {
+      const { run } = await open(node, listener);
+      expect(await run(TOP)).toEqual(TOP_REPLY);
+      expect(await run('FT._LIST')).toEqual(['orders']);
+      expect(await run(CREATE)).toBe('-Index already exists');
+      expect(String(await run('FT.INFO orders'))).toMatch(/\+num_docs,40,.*\+indexing,0,/);
+      await run('HELLO 3');
+      expect(String(await run(TOP))).toMatch(/order:36.*order:34/);
+      expect(String(await run(TOP))).toContain('total_results,20');
+    }
+  }
+});
+
+it('works through the client, the CLI and the REST protocol', async () => {
+  const [name = '', ...args] = TOP.split(' ');
+  expect(JSON.stringify(await client.call(name, args))).toContain('total_results');
+  const { stdout } = await sandbox.rkv(['exec', '--name', cluster.name, name, ...args]);
+  expect(stdout).toMatch(/order:36.*order:34/s);
+  const body = JSON.stringify([name, ...args]);
+  const response = await fetch(`http://${address(2, 'http')}/upstash`, {
+    method: 'POST',
+    headers: { authorization: 'Bearer any' },
+    body,
+  });
+  expect(await response.json()).toEqual({ result: TOP_REPLY });
+  expect(await client.call('FT.DROPINDEX', ['orders', 'DD'])).toBe('OK');
+  await expect(client.call('FT.INFO', ['orders'])).rejects.toMatchObject({ code: 'NOT_FOUND' });
+});
+
+it('runs in pipeline order, but not in MULTI', async () => {
+  const { all } = await open(2);
+  const replies = await all(...orders(5, 40), COUNT, 'DEL order:1', COUNT, 'MULTI', COUNT, 'EXEC');
+  expect(replies.slice(5, 8)).toEqual([[45], 1, [44]]);
+  expect(replies.slice(9).join()).toMatch(/not allowed inside a transaction.*EXECABORT/);
+});
+
+it('notices that another node has replaced an index', async () => {
+  const [first, second] = [await open(1), await open(2)];
+  expect(await first.run(COUNT)).toEqual([40]);
+  await second.all('FT.DROPINDEX orders', 'FT.CREATE orders PREFIX 1 order:1 SCHEMA status TAG');
+  expect(await first.run(COUNT)).toEqual([11]);
+  await second.run('FT.DROPINDEX orders');
+  expect(await first.all(COUNT, 'DBSIZE')).toEqual(['-orders: no such index', 40]);
+});
+
+it('deletes only the indexed documents with DD', async () => {
+  const { all } = await open(3);
+  const tagged = Array.from({ length: 1500 }, (_, i) => `HSET order:{one-bucket}${i} total ${i}`);
+  await all(...orders(3000), ...tagged, 'SET order:string x', 'HSET user:1 total 1');
+  expect(await all('FT.DROPINDEX orders DD', 'DBSIZE', 'FT._LIST')).toEqual(['+OK', 2, []]);
+});
+
+it.each([
+  [['SELECT 1', 'FLUSHDB'], ['orders']],
+  [['FLUSHDB'], []],
+  [['SELECT 1', 'FLUSHALL'], []],
+  [['MULTI', 'FLUSHDB', 'EXEC'], []],
+  [["EVAL redis.call('FLUSHALL') 0"], []],
+])('after %j, the indexes are %j', async (lines, left) => {
+  await (await open(2)).all(...lines);
+  expect(await (await open(3)).run('FT._LIST')).toEqual(left);
+});
+
+it('lets clients discover the commands, and names those that are missing', async () => {
+  const { run } = await open(1);
+  expect(String(await run('MODULE LIST'))).toContain('name,search,ver,80000');
+  expect(await run('INFO modules')).toContain('module:name=search,ver=80000');
+  expect(await run('COMMAND LIST FILTERBY MODULE search')).toEqual(await run('ACL CAT search'));
+  expect(await run('ACL CAT search')).toHaveLength(5);
+  expect(String(await run('COMMAND DOCS ft.search'))).toContain('group,search');
+  expect(await run('FT.AGGREGATE orders *')).toMatch(/'FT.AGGREGATE' is unsupported/);
+});
+
+// This turns on access control, so it comes last.
+it("confines a user to the indexes of the user's own keys", async () => {
+  const [admin, ann] = [await open(1), await open(1)];
+  await admin.all('ACL SETUSER root on >a-long-password ~* &* +@all', 'AUTH root a-long-password');
+  expect(await admin.run('ACL SETUSER ann on >a-long-password ~user:* +@search')).toBe('+OK');
+  expect(await ann.run('AUTH ann a-long-password')).toBe('+OK');
+  for (const line of [COUNT, 'FT.DROPINDEX orders', 'FT.CREATE all SCHEMA name TAG'])
+    expect(await ann.run(line)).toMatch(/^-NOPERM/);
+  const own = ['FT.CREATE users PREFIX 1 user: SCHEMA name TAG', 'FT._LIST', 'FT.SEARCH users *'];
+  expect(await ann.all(...own)).toEqual(['+OK', ['users'], [0]]);
+  expect(String(await admin.run('ACL LOG'))).toContain('count,3,reason,key');
+});
