@@ -102,7 +102,8 @@ const acquire = (semaphore: Semaphore, deadline: MonoMs): Promise<void> =>
 export class SearchBudget {
   readonly #clock: Clock;
   readonly #memory: MemoryBudget;
-  readonly #deadline: MonoMs;
+  #deadline: number;
+  #timeoutError = TIMED_OUT;
   readonly #slicer: Slicer;
   readonly #nextTurn: () => Promise<void>;
   #bytes = 0;
@@ -118,6 +119,12 @@ export class SearchBudget {
   run<T>(steps: Steps<T>): Promise<T> {
     this.#checkTime();
     return this.#slicer.run(steps);
+  }
+
+  /** Ends the search with `error` after `ms`, unless its deadline is earlier. */
+  shorten(ms: number, error: RkvError): void {
+    const deadline = this.#clock.monotonic() + ms;
+    if (deadline < this.#deadline) [this.#deadline, this.#timeoutError] = [deadline, error];
   }
 
   /** Lets other searches have their turn. Call it after a read whose result needs no steps. */
@@ -140,6 +147,6 @@ export class SearchBudget {
   }
 
   #checkTime(): void {
-    if (this.#clock.monotonic() >= this.#deadline) throw TIMED_OUT;
+    if (this.#clock.monotonic() >= this.#deadline) throw this.#timeoutError;
   }
 }

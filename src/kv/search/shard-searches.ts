@@ -5,7 +5,7 @@
  * @see docs/internals/indexes.md
  */
 
-import type { Clock } from '../../common/clock.js';
+import { type Clock, pollUntil } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { MemoryBudget } from '../../memory/budget.js';
@@ -41,9 +41,16 @@ export type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>
 /** How long a replica waits for its indexer, before the router may try another replica. */
 const READY_WAIT_MS = 250;
 
+/** Below the age at which a view makes even deletes wait. See `ReaderTracker`. */
+const LOW_DISK_VIEW_MS = 800;
+const MAX_PENDING_WITHOUT_TURN = 2000;
 const MAX_LISTED_BYTES = 1024 * 1024;
 
 const REPLACED = new RkvError('NOT_READY', 'the replica was replaced during the query');
+const SLOW_ON_FULL_DISK = new RkvError(
+  'FULL',
+  `free disk space is below the reserve, so a query may take only ${LOW_DISK_VIEW_MS} ms`,
+);
 const NO_SPACE = 'the index is incomplete, and needs more free disk space to continue';
 
 const answer = (operation: IndexOperation, outcome: IndexOutcome<unknown>): ReadResult =>
@@ -100,6 +107,10 @@ export class ShardSearches {
   ): Promise<ReadResult> {
     const { state } = shard;
     const { index, buckets } = operation;
+    // Opening a view lists the pending keys in one go, so the queries then take turns.
+    if (this.#indexes.estimatePending(state, index.id) > MAX_PENDING_WITHOUT_TURN)
+      await budget.checkpoint();
+    if (this.#indexes.isDiskLow) await this.#yieldToCompaction(budget);
     const { clusterTime, range, rangeEpoch } = state.descriptor;
     if (state.detached) throw REPLACED;
     if (coveredBuckets(buckets, range) === null) return MOVED;
@@ -116,13 +127,29 @@ export class ShardSearches {
         return { kind: 'locked', locks: awaited };
       // A split or merge takes intents to another lock table, which looks like an abort.
       if (state.descriptor.rangeEpoch !== rangeEpoch) return MOVED;
-      const source = new ShardIndexSource(view, index, budget, clusterTime, time);
+      const source = new ShardIndexSource(
+        view,
+        index,
+        budget,
+        this.#indexes.pendingRows,
+        clusterTime,
+        time,
+      );
       const value = await this.#evaluate(state, operation, search, view, source);
       view.assertValid();
       return answer(operation, { outcome: 'ok', value });
     } finally {
       await view.close();
     }
+  }
+
+  /**
+   * A view keeps LevelDB from freeing space. If queries overlapped without a pause, or ran for seconds,
+   * deleting data could never bring a node back from a full disk.
+   */
+  async #yieldToCompaction(budget: SearchBudget): Promise<void> {
+    await pollUntil(this.#clock, () => !this.#indexes.isWaitingForViews, LOW_DISK_VIEW_MS, 10);
+    budget.shorten(LOW_DISK_VIEW_MS, SLOW_ON_FULL_DISK);
   }
 
   async #evaluate(
@@ -200,8 +227,8 @@ async function listKeys(view: IndexView, source: ShardIndexSource, limit: number
       bytes += key.length;
       return false;
     });
-  if (add(await source.pendingRows()) !== undefined)
-    return { keys, nextBucket: view.buckets.first };
+  for await (const rows of source.pendingRows())
+    if (add(rows) !== undefined) return { keys, nextBucket: view.buckets.first };
   for await (const rows of view.rows()) {
     const next = add(rows);
     if (next !== undefined) return { keys, nextBucket: next.bucket };

@@ -1,5 +1,6 @@
 /** Presents a view of one shard's index to a query: stored rows and pending keys alike, without expired ones. */
 
+import { MAX_REPLY_ELEMENTS, MAX_VALUE_BYTES } from '../../api/limits.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { Steps } from '../../common/steps.js';
@@ -7,6 +8,7 @@ import type { EpochMs } from '../../common/time.js';
 import { settleAll } from '../../storage/store/index/documents.js';
 import { type DocumentKey, type Row, toRow } from '../../storage/store/index/encoding.js';
 import type { IndexView, PendingKey } from '../../storage/store/index/index-view.js';
+import { type PendingRowCache, rowMemory } from '../../storage/store/index/pending-row-cache.js';
 import type { IndexDefinition, StoredDocument } from '../../storage/store/index/types.js';
 import type { ReadTime } from '../evaluation/shard-source.js';
 import { candidateRows, firstTermIn, normalize } from './candidates.js';
@@ -24,7 +26,7 @@ export const LOG_TIME_BEHIND = new Error('log time must advance first');
 
 const CONTENT_TOO_LARGE = new RkvError(
   'REPLY_TOO_LARGE',
-  `a document in the result exceeds ${MAX_CONTENT_BYTES} bytes; use RETURN or NOCONTENT`,
+  `a document in the result exceeds ${MAX_CONTENT_BYTES} bytes or ${MAX_REPLY_ELEMENTS} fields; use RETURN or NOCONTENT`,
 );
 
 /** The records of this many documents are read together, and their pages up to this size. */
@@ -41,26 +43,35 @@ export interface ExactTotals {
   readonly lastFailure: { readonly key: ByteKey; readonly reason: string } | null;
 }
 
+interface Loaded<T> {
+  readonly loaded: T;
+  readonly document: StoredDocument;
+  /** The document's position among the keys that were requested. */
+  readonly position: number;
+}
+
 export class ShardIndexSource implements IndexSource {
   readonly #view: IndexView;
   readonly #definition: IndexDefinition;
   readonly #budget: SearchBudget;
+  readonly #cache: PendingRowCache;
   /** Log time at the view's instant, which decides what has expired. */
   readonly #logTime: EpochMs;
   /** An expiry after `#logTime` and up to this time cannot be decided yet. */
   readonly #undecidedUntil: number;
-  #pendingRows: Promise<Row[]> | undefined;
 
   constructor(
     view: IndexView,
     definition: IndexDefinition,
     budget: SearchBudget,
+    cache: PendingRowCache,
     logTime: EpochMs,
     { now, logTimeSynced }: ReadTime,
   ) {
     this.#view = view;
     this.#definition = definition;
     this.#budget = budget;
+    this.#cache = cache;
     this.#logTime = logTime;
     this.#undecidedUntil = logTimeSynced ? -Infinity : now;
   }
@@ -74,7 +85,8 @@ export class ShardIndexSource implements IndexSource {
   }
 
   async scan(clauses: readonly Clause[], visit: (row: Row) => Steps | undefined): Promise<void> {
-    if (this.#view.pending.size > 0) await this.#visitLive(await this.pendingRows(), visit);
+    if (this.#view.pending.size > 0)
+      for await (const rows of this.pendingRows()) await this.#visitLive(rows, visit);
     for await (const rows of candidateRows(this.#view, clauses, this.#budget))
       await this.#visitLive(rows, visit);
   }
@@ -83,12 +95,10 @@ export class ShardIndexSource implements IndexSource {
   async count(clause: Clause): Promise<number> {
     const ranges = normalize(clause);
     let count = 0;
-    await this.run(
-      visitEach(await this.pendingRows(), (row) => {
-        if (firstTermIn(ranges, row.terms) !== undefined) count++;
-        return undefined;
-      }),
-    );
+    const countRow = (row: Row): undefined => {
+      if (firstTermIn(ranges, row.terms) !== undefined) count++;
+    };
+    for await (const rows of this.pendingRows()) await this.run(visitEach(rows, countRow));
     for await (const page of this.#view.postings(ranges)) {
       count += page.length;
       if (count > POSTINGS_PER_TURN) await this.#budget.checkpoint();
@@ -126,7 +136,7 @@ export class ShardIndexSource implements IndexSource {
       }
       for await (const rows of view.outdatedRows()) await add(rows, -1);
     }
-    await add(await this.pendingRows(), 1);
+    for await (const rows of this.pendingRows()) await add(rows, 1);
     return totals.failures === 0 ? { ...totals, lastFailure: null } : totals;
   }
 
@@ -146,34 +156,41 @@ export class ShardIndexSource implements IndexSource {
     );
   }
 
-  /** The rows of the pending keys that exist, including expired ones. */
-  pendingRows(): Promise<Row[]> {
-    this.#pendingRows ??= this.#analyzePending();
-    return this.#pendingRows;
-  }
-
-  async #analyzePending(): Promise<Row[]> {
-    const view = this.#view;
-    const rows: Row[] = [];
+  /** Yields the rows of the pending keys that exist, including expired ones, in pages. */
+  async *pendingRows(): AsyncGenerator<Row[], void> {
+    const { id, keyType } = this.#definition;
+    const cache = this.#cache;
+    const known: Row[] = [];
     const unknown: PendingKey[] = [];
-    for (const pending of view.pending.values()) {
-      const { meta, bucket } = pending;
-      if (meta !== undefined && meta?.type !== this.#definition.keyType) continue;
-      const row = meta && view.pendingRows(bucket).get(meta);
-      if (row) rows.push(row);
+    for (const pending of this.#view.pending.values()) {
+      const { meta } = pending;
+      if (meta !== undefined && meta?.type !== keyType) continue;
+      const row = meta && cache.get(id, meta);
+      if (row) known.push(row);
       else unknown.push(pending);
     }
-    await this.#forEachDocument(
-      unknown,
-      (document) => analyzeStored(this.#definition, document),
-      function* (steps, { meta }, position) {
-        const pending = unknown[position] as PendingKey;
-        const row = toRow(pending, meta, yield* steps);
-        rows.push(row);
-        if (pending.meta) view.pendingRows(pending.bucket).set(pending.meta, row);
-      },
-    );
-    return rows;
+    yield known;
+    const analyze = (document: StoredDocument) => analyzeStored(this.#definition, document);
+    for await (const batch of this.#load(unknown, analyze)) {
+      // Rows can be much larger than their documents.
+      for (let next = 0; next < batch.length; ) {
+        const rows: Row[] = [];
+        yield await this.run(
+          (function* (): Steps<Row[]> {
+            for (let bytes = 0; next < batch.length && bytes < BATCH_BYTES; next++) {
+              const { loaded, document, position } = batch[next]!;
+              const pending = unknown[position] as PendingKey;
+              const row = toRow(pending, document.meta, yield* loaded);
+              if (pending.meta) cache.set(id, pending.meta, row);
+              bytes += rowMemory(row);
+              rows.push(row);
+              yield;
+            }
+            return rows;
+          })(),
+        );
+      }
+    }
   }
 
   /**
@@ -212,33 +229,47 @@ export class ShardIndexSource implements IndexSource {
     );
   }
 
-  /** Loads the documents in batches, and visits them in order. Skips pending keys that are no documents. */
   async #forEachDocument<T>(
     keys: readonly DocumentKey[],
     load: (document: StoredDocument) => Promise<T>,
     visit: (loaded: T, document: StoredDocument, position: number) => Steps,
   ): Promise<void> {
+    function* visitAll(batch: readonly Loaded<T>[]): Steps {
+      for (const { loaded, document, position } of batch) {
+        yield* visit(loaded, document, position);
+        yield;
+      }
+    }
+    for await (const batch of this.#load(keys, load)) await this.run(visitAll(batch));
+  }
+
+  /** Loads the documents in order, a batch at a time. Skips pending keys that are no documents. */
+  async *#load<T>(
+    keys: readonly DocumentKey[],
+    load: (document: StoredDocument) => Promise<T>,
+  ): AsyncGenerator<Loaded<T>[], void> {
     for (let start = 0; start < keys.length; start += DOCUMENTS_PER_BATCH) {
       const documents = await this.#view.readDocuments(
         keys.slice(start, start + DOCUMENTS_PER_BATCH),
       );
       for (let next = 0; next < documents.length; ) {
-        const batch: { readonly document: StoredDocument; readonly position: number }[] = [];
-        for (let bytes = 0; next < documents.length && bytes < BATCH_BYTES; next++) {
+        const batch: Omit<Loaded<T>, 'loaded'>[] = [];
+        let bytes = 0;
+        for (; next < documents.length && bytes < BATCH_BYTES; next++) {
           const document = documents[next];
           if (!document) continue;
           batch.push({ document, position: start + next });
-          bytes += document.root.bytes;
+          // Of a larger hash, only some fields can be read.
+          bytes += Math.min(document.root.bytes, MAX_VALUE_BYTES);
         }
+        this.charge(bytes);
         const loaded = await settleAll(batch.map(({ document }) => load(document)));
-        await this.run(
-          (function* (): Steps {
-            for (const [i, { document, position }] of batch.entries()) {
-              yield* visit(loaded[i] as T, document, position);
-              yield;
-            }
-          })(),
-        );
+        yield batch.map(({ document, position }, i) => ({
+          loaded: loaded[i] as T,
+          document,
+          position,
+        }));
+        this.charge(-bytes);
       }
     }
   }

@@ -1,6 +1,6 @@
 /** Reads a stored hash or JSON document for the analyzer and for replies. */
 
-import { MAX_REPLY_BYTES } from '../../api/limits.js';
+import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../../api/limits.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
@@ -24,10 +24,12 @@ import {
 } from '../types/hash.js';
 import { analyze } from './analyze.js';
 import { schemaOf } from './definition.js';
-import type { DocumentContent, Schema } from './types.js';
+import type { DocumentContent } from './types.js';
 
 /** A hash can have gigabytes. This bounds what is read of one. */
 export const MAX_CONTENT_BYTES = MAX_REPLY_BYTES;
+
+const FIELDS_PER_STEP = 1024;
 
 const isAlive = ({ expiresAt }: Field, asOf: number): boolean =>
   expiresAt === null || expiresAt > asOf;
@@ -35,7 +37,7 @@ const isAlive = ({ expiresAt }: Field, asOf: number): boolean =>
 /**
  * @param hashFields - The fields to read of a hash, or null for all.
  * @param asOf - Hash fields that expire by this cluster time are left out.
- * @returns Null if the fields exceed `MAX_CONTENT_BYTES`.
+ * @returns Null if the fields exceed `MAX_CONTENT_BYTES`, or are too many for a reply.
  */
 export async function readContent(
   document: StoredDocument,
@@ -68,17 +70,23 @@ async function readWholeHash(
   { view, tree, root }: StoredDocument,
   asOf: number,
 ): Promise<DocumentContent | null> {
-  if (root.bytes > MAX_CONTENT_BYTES) return null;
-  const fields: NamedField[] = [];
-  for await (const elements of readElements(view, tree, root.page)) {
-    for (const element of elements)
-      if (element.name < MEMBERS_TO) fields.push(toNamedField(element));
-  }
-  const alive = inInsertionOrder(fields.filter((field) => isAlive(field, asOf)));
-  return {
-    kind: 'hash',
-    fields: new Map(alive.map(({ name, value }) => [toByteKey(name), value])),
+  if (root.bytes > MAX_CONTENT_BYTES || root.count > MAX_REPLY_ELEMENTS) return null;
+  const fields = new Map<ByteKey, Uint8Array>();
+  let unsorted: NamedField[] = [];
+  const addUnsorted = (): void => {
+    for (const { name, value } of inInsertionOrder(unsorted)) fields.set(toByteKey(name), value);
+    unsorted = [];
   };
+  for await (const elements of readElements(view, tree, root.page)) {
+    for (const element of elements) {
+      const field = element.name < MEMBERS_TO ? toNamedField(element) : null;
+      if (field !== null && isAlive(field, asOf)) unsorted.push(field);
+    }
+    // A hash this large has no order, and converting it in one go would block the event loop.
+    if (unsorted.length > FIELDS_PER_STEP) addUnsorted();
+  }
+  addUnsorted();
+  return { kind: 'hash', fields };
 }
 
 /**
@@ -101,19 +109,26 @@ export const analyzeStored = (async (
   document: StoredDocument,
   asOf = -Infinity,
 ): Promise<Steps<Analysis | AnalysisFailure>> => {
-  const schema = schemaOf(definition);
-  const hashFields = schema.fields.map(({ identifier }) => identifier);
-  return analyzeSafely(schema, await readContent(document, hashFields, asOf));
+  return analyzeSafely(definition, await readContent(document, identifiersOf(definition), asOf));
 }) satisfies Analyzer;
+
+function identifiersOf(definition: IndexDefinition): ByteKey[] {
+  try {
+    return schemaOf(definition).fields.map(({ identifier }) => identifier);
+  } catch {
+    // `analyzeSafely` meets the same error, and reports it.
+    return [];
+  }
+}
 
 /** A bug in the analyzer would otherwise stop every replica, and again after each restart. */
 function* analyzeSafely(
-  schema: Schema,
+  definition: IndexDefinition,
   content: DocumentContent | null,
 ): Steps<Analysis | AnalysisFailure> {
   if (content === null) return { failure: `the indexed fields exceed ${MAX_CONTENT_BYTES} bytes` };
   try {
-    return yield* analyze(schema, content);
+    return yield* analyze(schemaOf(definition), content);
   } catch (error) {
     return { failure: toByteKey(Buffer.from(`internal error: ${error}`)) };
   }

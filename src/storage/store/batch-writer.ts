@@ -18,7 +18,7 @@ import {
   TABLE_CODES,
   tableOfKey,
 } from './encoding/keys.js';
-import { encodeRecord } from './encoding/records.js';
+import { encodeRecord, recordLength } from './encoding/records.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { RecordCache } from './read/record-cache.js';
 
@@ -203,6 +203,10 @@ class TrackedBatch implements BatchBuilder {
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.#count(key, key.length + value.length);
+    // Only rows and totals are ever rewritten. Counting the deletion of postings would make a drop wait
+    // for one compaction of all indexes after another.
+    if (value.length > recordLength(0) && bucketOfKey(key) === INDEX_BUCKET)
+      (this.bucketBytes[BUCKETS] as number) += key.length + value.length;
     this.#keyFilter.add(key);
     if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value });
     this.#batch.put(key, value);
@@ -218,6 +222,5 @@ class TrackedBatch implements BatchBuilder {
     this.bytes += bytes;
     const bucket = bucketOfKey(key);
     if (bucket < BUCKETS) (this.bucketBytes[bucket] as number) += bytes;
-    else if (bucket === INDEX_BUCKET) (this.bucketBytes[BUCKETS] as number) += bytes;
   }
 }

@@ -6,6 +6,7 @@ import type { GroupId, StoragePrefix } from '../../shard/ids.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { isReadFailure } from '../engine/read-errors.js';
 import type { BucketCounters } from './counters.js';
+import type { SegmentTable } from './index/segment-table.js';
 import type { CachedKey } from './overlay/cached-records.js';
 import type { Pacer } from './pacer.js';
 import type { PageStore } from './pages/page-store.js';
@@ -43,6 +44,7 @@ export interface StoreContext {
   readonly pacer: Pacer;
   readonly scans: ScanLimiter;
   readonly overlay: Overlay;
+  readonly segments: SegmentTable;
 }
 
 /** The keys that a shard holds in memory. */

@@ -190,7 +190,7 @@ export class NodeState {
     const segments = new SegmentTable(limits.markMemoryBytes);
     this.#flusher = new Flusher(
       options,
-      { clock, hooks, overlay, pages, indexes: segments },
+      { clock, hooks, overlay, pages, segments },
       this.#writer,
       this.#replicas,
       (sealedShards) => this.#onFlushed(sealedShards),
@@ -200,6 +200,7 @@ export class NodeState {
       clock,
       hooks,
       overlay,
+      segments,
       ...caches,
       records,
       pages,

@@ -184,8 +184,13 @@ export const openRecord = (storeKey: Uint8Array, stored: Uint8Array): Buffer | n
 export interface Progress {
   /** `clearing` deletes the bucket's records, after which the backfill may start again. */
   readonly phase: 'filling' | 'ready' | 'clearing';
-  /** While `filling`: the keys from this one on have no rows yet. */
+  /** While `filling`: the keys with `cursor <= key < end` have no rows yet. */
   readonly cursor: ByteKey;
+  /**
+   * Set once the backfill has begun the bucket. Later keys are left to their markers, or a client that
+   * appends keys with one hash tag could stay ahead of the cursor forever.
+   */
+  readonly end: ByteKey | null;
   /** Rows without and with a failure. */
   readonly documents: number;
   readonly failures: number;
@@ -205,6 +210,7 @@ export interface Progress {
 export const NEW_PROGRESS: Progress = {
   phase: 'filling',
   cursor: '',
+  end: null,
   documents: 0,
   failures: 0,
   length: 0,
@@ -220,6 +226,7 @@ export const CLEARING: Progress = { ...NEW_PROGRESS, phase: 'clearing' };
 const PROGRESS = struct<Progress>({
   phase: oneOf('index phase', ['filling', 'ready', 'clearing']),
   cursor: text,
+  end: nullable(text),
   documents: uint(),
   failures: uint(),
   length: uint(),
@@ -234,8 +241,8 @@ export const encodeProgress = (progress: Progress): Buffer => encode(PROGRESS, p
 export const decodeProgress = (payload: Uint8Array): Progress => decode(PROGRESS, payload);
 
 /** Whether the backfill has passed a key, which must then have a correct row or a marker. */
-export const hasReached = ({ phase, cursor }: Progress, key: ByteKey): boolean =>
-  phase === 'ready' || (phase === 'filling' && key < cursor);
+export const hasReached = ({ phase, cursor, end }: Progress, key: ByteKey): boolean =>
+  phase === 'ready' || (phase === 'filling' && (key < cursor || (end !== null && key >= end)));
 
 /**
  * What an index knows of one version of a key. A row lists its own terms, so removing its postings

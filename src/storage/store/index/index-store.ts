@@ -21,16 +21,18 @@ import type { ShardState } from '../types.js';
 import { prefixRecords, type SegmentKeys } from './encoding.js';
 import { IndexView, type Part } from './index-view.js';
 import { Indexer, type IndexerContext } from './indexer.js';
+import { PendingRowCache } from './pending-row-cache.js';
 import { listSegments, readSegment, type Segment } from './segment.js';
 import type { SegmentTable } from './segment-table.js';
 import type { Analyzer, IndexDefinition, IndexId, IndexLimits } from './types.js';
 
-type IndexContext = Omit<IndexerContext, 'analyzer' | 'slicer'>;
+type IndexContext = Omit<IndexerContext, 'analyzer' | 'slicer' | 'pendingRows'>;
 
 export class IndexStore {
   /** Called when a query names an index that is not in `definitions`. */
   onUnknownIndex: (() => void) | null = null;
   readonly limits: IndexLimits;
+  readonly pendingRows = new PendingRowCache();
   readonly #context: IndexContext;
   readonly #table: SegmentTable;
   /** Null without an analyzer. */
@@ -46,7 +48,9 @@ export class IndexStore {
       for (const listener of this.#stepListeners) listener();
     };
     const slicer = new Slicer(context.clock, SLICE_MS.indexing);
-    this.#indexer = analyzer ? new Indexer({ ...context, analyzer, slicer }, table, onStep) : null;
+    this.#indexer = analyzer
+      ? new Indexer({ ...context, analyzer, slicer, pendingRows: this.pendingRows }, table, onStep)
+      : null;
   }
 
   /** The indexes that this node maintains, including those that it has found in its store or in a snapshot. */
@@ -62,6 +66,24 @@ export class IndexStore {
   /** Whether backfills are paused because the disk is nearly full. */
   get isWaitingForSpace(): boolean {
     return !this.#context.disk.hasAmpleSpace;
+  }
+
+  get isDiskLow(): boolean {
+    return this.#context.disk.level !== 'ok';
+  }
+
+  /** Whether open views keep a full disk from being compacted. New ones should then wait. */
+  get isWaitingForViews(): boolean {
+    return this.isDiskLow && this.#context.reclaimer.isWaitingForReaders;
+  }
+
+  /** About how many keys a view of the replica would have to list as pending. */
+  estimatePending({ descriptor }: ShardState, id: IndexId): number {
+    const keys = this.#context.replicas.shards.get(descriptor.shard)?.keys;
+    let count = (keys?.dirty.length ?? 0) + (keys?.flushing.length ?? 0);
+    for (const { storagePrefix } of descriptor.spans)
+      count += this.#table.find(storagePrefix, id)?.marks.size ?? 0;
+    return count;
   }
 
   /** Builds an index in the background, in all present and future replicas. Idempotent. */
@@ -113,6 +135,8 @@ export class IndexStore {
 
   /** The segments with so many marked keys that their writers should slow down. */
   get backlogged(): SegmentKeys[] {
+    // Marks then wait for disk space, and the writes that remain are needed to free it.
+    if (this.isDiskLow) return [];
     const isBehind = ({ backlogBytes, unloaded }: Segment): boolean =>
       backlogBytes > this.limits.delayWritesBytes || unloaded?.hasOverflowed === true;
     return this.#table.all.filter(isBehind).map(({ keys }) => keys);

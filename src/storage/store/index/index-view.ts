@@ -183,11 +183,6 @@ export class IndexView {
     return Math.min(MAX_PAGE_RECORDS / 2, ...counts);
   }
 
-  /** The rows that queries and the indexer have computed for pending keys, by version. */
-  pendingRows(bucket: number): WeakMap<KeyMeta, Row> {
-    return this.#segment(bucket).pendingRows;
-  }
-
   /** Yields the postings in the ranges, except for those of pending keys. A page may be empty. */
   async *postings(ranges: readonly TermRange[]): AsyncGenerator<Posting[], void> {
     for (const { segment, range: buckets } of this.#parts) {

@@ -98,6 +98,11 @@ export class Indexer {
     } finally {
       this.#isRunning = false;
     }
+    // What is left waits for disk space, or for a retry.
+    const hasMarks = this.#table.all.some(
+      ({ marks, unloaded }) => marks.size > 0 || unloaded !== null,
+    );
+    if (hasMarks || this.#mayHaveOrphans || this.#longJobs().length > 0) this.#wakeLater();
   }
 
   /** Returns false if there was nothing to do. */
@@ -139,7 +144,6 @@ export class Indexer {
         this.#retryAt.set(subject, clock.monotonic() + RETRY_MS);
       }
     }
-    this.#wakeLater();
     return false;
   }
 
@@ -239,8 +243,7 @@ export class Indexer {
   }
 
   async #indexMarked(segment: Segment): Promise<boolean> {
-    const hasRoom = segment.marks.size < this.#context.limits.stepDocuments;
-    const hasLoaded = segment.unloaded !== null && hasRoom;
+    const hasLoaded = segment.unloaded !== null && this.#table.hasRoomForMark(segment, '');
     if (hasLoaded) await this.#loadMarks(segment);
     return (await this.#rows.indexMarked(segment, this.#table.writtenFlush)) || hasLoaded;
   }
@@ -273,12 +276,7 @@ export class Indexer {
    * would refuse writes. So a backfill pauses well before that.
    */
   async #backfill(segment: Segment): Promise<boolean> {
-    if (!this.#context.disk.hasAmpleSpace) {
-      this.#wakeLater();
-      return false;
-    }
-    await this.#rows.backfill(segment);
-    return true;
+    return this.#context.disk.hasAmpleSpace && this.#rows.backfill(segment);
   }
 
   async #clearBuckets(segment: Segment): Promise<boolean> {

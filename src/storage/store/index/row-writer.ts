@@ -7,7 +7,7 @@
  * because that flush also writes a marker, and a step deletes only the markers that it has claimed.
  */
 
-import { maxKey } from '../../../api/key-range.js';
+import { maxKey, minEnd } from '../../../api/key-range.js';
 import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
 import type { Slicer, Steps } from '../../../common/steps.js';
@@ -29,6 +29,7 @@ import {
   type Row,
   toRow,
 } from './encoding.js';
+import type { PendingRowCache } from './pending-row-cache.js';
 import { type OldRow, RowBatch } from './row-batch.js';
 import { documentWeight, type Mark, type Segment } from './segment.js';
 import type { Analysis, AnalysisFailure, Analyzer, IndexLimits } from './types.js';
@@ -42,6 +43,7 @@ const SEEK_COST_DOCUMENTS = 16;
 
 export interface RowWriterContext extends GcContext {
   readonly records: RecordCache;
+  readonly pendingRows: PendingRowCache;
   readonly analyzer: Analyzer;
   readonly limits: IndexLimits;
   readonly slicer: Slicer;
@@ -56,12 +58,17 @@ interface KeyVersion extends DocumentKey {
 /** `changed`: a flush has replaced the document while its pages were read, and has marked it. */
 type Loaded = Row | Steps<Analysis | AnalysisFailure> | 'changed';
 
+const SET_ASIDE_MS = 30_000;
+
 const PAGE_MISMATCH = new Error('a page does not match its reference');
 
 export class RowWriter {
   readonly #context: RowWriterContext;
   /** Reads the latest pages. A view would serve them only one at a time. */
   readonly #livePages: PageView;
+
+  /** Marks whose records would grow. They stay pending while disk space is low. */
+  readonly #needSpace = new WeakSet<Mark>();
 
   constructor(context: RowWriterContext) {
     this.#context = context;
@@ -98,6 +105,8 @@ export class RowWriter {
       this.#readRows(segment, marks),
     ])) as [(Loaded | null)[], (OldRow | null)[]];
     const rows = new RowBatch(segment);
+    const isDiskLow = this.#context.disk.level !== 'ok';
+    const needSpace = this.#needSpace;
     await this.#context.slicer.run(
       (function* (): Steps {
         for (const [i, mark] of marks.entries()) {
@@ -105,8 +114,12 @@ export class RowWriter {
           if (document === undefined) return;
           if (document === 'changed' || segment.damaged.has(mark.bucket)) continue;
           const row = document && (yield* finish(versions[i] as KeyVersion, document));
-          yield* rows.replace(mark, oldRows[i] as OldRow | null, row);
-          done.push(mark);
+          const old = oldRows[i] as OldRow | null;
+          if (isDiskLow && isLarger(row, old?.row)) needSpace.add(mark);
+          else {
+            yield* rows.replace(mark, old, row);
+            done.push(mark);
+          }
           if (rows.bytes >= STEP_BYTES) return;
           yield;
         }
@@ -116,8 +129,12 @@ export class RowWriter {
     return true;
   }
 
-  /** Indexes the next keys of the buckets that are `filling`, and advances their cursors. */
-  async backfill(segment: Segment): Promise<void> {
+  /**
+   * Indexes the next keys of the buckets that are `filling`, and advances their cursors.
+   *
+   * @returns False if all of them have been set aside.
+   */
+  async backfill(segment: Segment): Promise<boolean> {
     const { versions, cursors } = await this.#readAhead(segment);
     const loaded = await this.#load(segment, versions);
     const rows = new RowBatch(segment);
@@ -136,23 +153,44 @@ export class RowWriter {
     const left = versions[count];
     for (const [bucket, next] of cursors) {
       const cursor = bucket === left?.bucket ? left.key : next;
-      rows.progress(bucket).phase = cursor === null ? 'ready' : 'filling';
-      rows.progress(bucket).cursor = cursor ?? '';
+      const progress = rows.progress(bucket);
+      if (cursor === null) Object.assign(progress, { phase: 'ready', cursor: '', end: null });
+      else {
+        progress.cursor = cursor;
+        progress.end ??= await this.#findEnd(segment, bucket);
+      }
       if (bucket === left?.bucket) break;
     }
     await this.#write(segment, rows, []);
+    return cursors.size > 0;
+  }
+
+  /** Returns a key above all covered keys that the bucket has now. */
+  async #findEnd({ definition, keys }: Segment, bucket: number): Promise<ByteKey> {
+    const ranges = coveredRanges(definition, keys.storagePrefix, bucket);
+    const range = { gte: ranges[0]!.gte, lt: ranges.at(-1)!.lt, reverse: true };
+    const [last] = await readFirstPage(this.#context.store, range, 1);
+    return last === undefined ? '' : `${userKey(last[0])}\0`;
   }
 
   #claim(segment: Segment, writtenFlush: number): Mark[] {
     const count = Math.min(this.#context.limits.stepDocuments, segment.rowsThatFit(4 * STEP_BYTES));
+    const isSetAside = this.#setAsideTest(segment);
+    const isDiskLow = this.#context.disk.level !== 'ok';
     const claimed: Mark[] = [];
     let bytes = 0;
     for (const mark of segment.marks.values()) {
-      if (mark.flushNumber > writtenFlush) continue;
+      if (mark.flushNumber > writtenFlush || isSetAside(mark.bucket)) continue;
+      if (isDiskLow && this.#needSpace.has(mark)) continue;
       bytes += documentWeight(mark.meta);
       if (claimed.push(mark) >= count || bytes >= STEP_BYTES) break;
     }
     return claimed;
+  }
+
+  #setAsideTest({ setAsideUntil }: Segment): (bucket: number) => boolean {
+    const now = this.#context.clock.monotonic();
+    return (bucket) => now < (setAsideUntil.get(bucket) ?? 0);
   }
 
   /** Returns null for each key that does not exist or has another type. */
@@ -214,7 +252,7 @@ export class RowWriter {
   ): Promise<(Loaded | null)[]> {
     const loads: Promise<Loaded | null>[] = [];
     const start = (version: KeyVersion | null) => {
-      const known = version && segment.pendingRows.get(version.meta);
+      const known = version && this.#context.pendingRows.take(segment.definition.id, version.meta);
       const load =
         known === undefined
           ? this.#loadOne(segment, version as KeyVersion)
@@ -266,12 +304,15 @@ export class RowWriter {
     let budget = limits.stepDocuments;
     let readBytes = 0;
     for (const { bucket, isEmpty, clearedUpTo } of await this.#fillingBuckets(segment)) {
-      let { cursor } = segment.progress[bucket] as Progress;
+      const progress = segment.progress[bucket] as Progress;
+      let { cursor } = progress;
+      const end = progress.end === null ? null : dataKey(storagePrefix, bucket, 0, progress.end);
       const ranges = isEmpty ? [] : coveredRanges(segment.definition, storagePrefix, bucket);
-      for (const { gte: start, lt } of ranges) {
+      for (const { gte: start, lt: rangeEnd } of ranges) {
+        const lt = minEnd(rangeEnd, end) as Uint8Array;
         for (;;) {
           const next = dataKey(storagePrefix, bucket, 0, cursor);
-          if (next.compare(lt) >= 0) break;
+          if (Buffer.compare(maxKey(start, next), lt) >= 0) break;
           if (budget <= 0 || readBytes >= STEP_BYTES)
             return { versions, cursors: cursors.set(bucket, cursor) };
           const range = { gte: maxKey(start, next), lt, readAheadBytes: BACKFILL_READ_BYTES };
@@ -303,11 +344,15 @@ export class RowWriter {
    */
   async #fillingBuckets(segment: Segment) {
     const { replicas, flusher } = this.#context;
-    const buckets = segment.bucketsIn('filling').map((bucket) => {
-      const counters = replicas.findOwner(segment.keys.storagePrefix, bucket)?.counters;
-      const isEmpty = counters?.keyCount(bucket, 0) === 0;
-      return { bucket, isEmpty, clearedUpTo: counters?.clearedUpTo(bucket, 0) ?? -1 };
-    });
+    const isSetAside = this.#setAsideTest(segment);
+    const buckets = segment
+      .bucketsIn('filling')
+      .filter((bucket) => !isSetAside(bucket))
+      .map((bucket) => {
+        const counters = replicas.findOwner(segment.keys.storagePrefix, bucket)?.counters;
+        const isEmpty = counters?.keyCount(bucket, 0) === 0;
+        return { bucket, isEmpty, clearedUpTo: counters?.clearedUpTo(bucket, 0) ?? -1 };
+      });
     if (buckets.some(({ isEmpty, clearedUpTo }) => isEmpty || clearedUpTo >= 0))
       await flusher.flush();
     return buckets.sort((a, b) => Number(b.isEmpty) - Number(a.isEmpty));
@@ -329,8 +374,12 @@ export class RowWriter {
     for (const mark of done) segment.deleteMark(mark);
   }
 
-  /** Damaged data, unlike a damaged index, quarantines its replica. */
+  /**
+   * Damaged data, unlike a damaged index, quarantines its replica. The segment may serve other shards
+   * too, so the indexer goes on without this bucket.
+   */
   #corruption(segment: Segment, bucket: number, what: string): RkvError {
+    segment.setAsideUntil.set(bucket, this.#context.clock.monotonic() + SET_ASIDE_MS);
     const owner = this.#context.replicas.findOwner(segment.keys.storagePrefix, bucket);
     const reason = `${what} of bucket ${bucket}`;
     if (owner === undefined) return new RkvError('NOT_READY', 'the bucket is being deleted');
@@ -347,3 +396,7 @@ function* finish(version: KeyVersion, loaded: Exclude<Loaded, 'changed'>): Steps
 
 const userKey = (storeKey: Uint8Array): ByteKey =>
   asBuffer(storeKey).toString('latin1', DATA_KEY_HEADER_BYTES);
+
+const isLarger = (row: Row | null, old: Row | undefined): boolean =>
+  row !== null &&
+  (old === undefined || row.terms.length > old.terms.length || row.data.length > old.data.length);

@@ -10,8 +10,10 @@ import { markMemory, type Segment } from './segment.js';
 import type { IndexDefinition, IndexId } from './types.js';
 
 const NONE: readonly Segment[] = [];
-/** Each segment may use this share of the marks' memory, even if others have taken all of it. */
-const GUARANTEED_SHARE = 1 / 64;
+/** The segments divide this share of the marks' memory, which each may use even if others have the rest. */
+const GUARANTEED_SHARE = 1 / 4;
+/** A marker's key and value, without the document's key. */
+const MARKER_BYTES = 24;
 
 export class SegmentTable {
   /** The indexes that every local bucket should have. */
@@ -55,6 +57,15 @@ export class SegmentTable {
     this.garbage.push(segment.keys);
   }
 
+  /** The most that the markers of a changed key add to a flush. With many indexes, that exceeds the key's record. */
+  markerBytes({ database, key }: KeyRef): number {
+    if (this.definitions.size === 0 || database !== 0) return 0;
+    let bytes = 0;
+    for (const definition of this.definitions.values())
+      if (hasIndexedPrefix(definition, key)) bytes += MARKER_BYTES + key.length;
+    return bytes;
+  }
+
   /**
    * Adds a key's markers to a flush's batch.
    *
@@ -76,7 +87,7 @@ export class SegmentTable {
       if (!segment.isMaintained(bucket) || !hasIndexedPrefix(segment.definition, key)) continue;
       const storeKey = segment.keys.record('markers', bucket, key);
       batch.put(storeKey, sealRecord(storeKey));
-      if (this.#hasRoomForMark(segment, key) || segment.marks.has(key))
+      if (this.hasRoomForMark(segment, key) || segment.marks.has(key))
         segment.setMark({ bucket, key, flushNumber, meta });
       else {
         const cursor = segment.unloaded?.cursor ?? null;
@@ -86,9 +97,9 @@ export class SegmentTable {
   }
 
   /** Whether the segment may keep another mark in memory. One without marks always may. */
-  #hasRoomForMark(segment: Segment, key: ByteKey): boolean {
+  hasRoomForMark(segment: Segment, key: ByteKey): boolean {
     const limit = this.#markMemoryBytes;
-    if (segment.markBytes <= GUARANTEED_SHARE * limit) return true;
+    if (segment.markBytes <= (GUARANTEED_SHARE * limit) / this.#all.length) return true;
     let bytes = markMemory(key);
     for (const { markBytes } of this.#all) bytes += markBytes;
     return bytes <= limit;

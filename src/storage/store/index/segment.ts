@@ -23,7 +23,6 @@ import {
   INDEX_TABLES,
   openRecord,
   type Progress,
-  type Row,
   SegmentKeys,
   sealRecord,
   tableOf,
@@ -76,8 +75,8 @@ export class Segment {
   unloaded: UnloadedMarks | null = null;
   /** The buckets with damaged records, which the indexer has yet to start clearing. */
   readonly damaged = new Set<number>();
-  /** The rows of pending keys, by version. Queries and the indexer share them. */
-  readonly pendingRows = new WeakMap<KeyMeta, Row>();
+  /** By bucket: until when the indexer skips it because of damaged data, in monotonic time. */
+  readonly setAsideUntil = new Map<number, number>();
   /** The keys whose rows are in a batch that is being written. */
   replacing: readonly ByteKey[] = [];
   /** Each running query is told of the rows that the indexer is about to replace. */
@@ -119,13 +118,12 @@ export class Segment {
     return Math.ceil(bytes / maxRowBytes);
   }
 
-  /** Adds a mark, or replaces the key's earlier one. A new one goes last. */
+  /** Adds a mark, or replaces the key's earlier one. It goes last, so that hot keys cannot starve the others. */
   setMark(mark: Mark): void {
     const earlier = this.marks.get(mark.key);
-    if (earlier === undefined) {
-      this.markBytes += markMemory(mark.key);
-      (this.markCounts[mark.bucket] as number)++;
-    } else this.backlogBytes -= documentWeight(earlier.meta);
+    if (earlier !== undefined) this.deleteMark(earlier);
+    this.markBytes += markMemory(mark.key);
+    (this.markCounts[mark.bucket] as number)++;
     this.backlogBytes += documentWeight(mark.meta);
     this.marks.set(mark.key, mark);
   }

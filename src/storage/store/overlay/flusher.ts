@@ -43,9 +43,7 @@ export interface FlusherOptions {
   readonly indexesExpiry?: boolean;
 }
 
-interface FlusherContext extends Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages'> {
-  readonly indexes: SegmentTable;
-}
+type FlusherContext = Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages' | 'segments'>;
 
 const MIB = 1024 * 1024;
 
@@ -191,7 +189,7 @@ export class Flusher {
       await forEachYielding(clock, SLICE_MS.storeWrites, sealedPages, batch, writePage);
     });
     for (const shard of this.#replicas.shards.values()) shard.readValidator.onWritten(flushNumber);
-    this.#context.indexes.writtenFlush = flushNumber;
+    this.#context.segments.writtenFlush = flushNumber;
     this.#onFlushed(sealedShards);
     await this.#release(sealedShards, flushNumber);
     pages.release();
@@ -218,7 +216,7 @@ export class Flusher {
     flushNumber: number,
     batch: BatchBuilder,
   ): Promise<void> {
-    const { clock, indexes } = this.#context;
+    const { clock, segments } = this.#context;
     const { indexesExpiry } = this.#options;
     for (const sealed of sealedShards) {
       const { shard } = sealed;
@@ -230,7 +228,7 @@ export class Flusher {
         batch,
         prefixes: sealed.prefixes,
         indexesExpiry,
-        indexes,
+        segments,
       };
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.keys, context, writeKey);
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.aux, context, writeAux);
@@ -272,7 +270,7 @@ interface ReleaseContext {
 interface WriteContext extends ReleaseContext {
   readonly batch: BatchBuilder;
   readonly indexesExpiry: boolean;
-  readonly indexes: SegmentTable;
+  readonly segments: SegmentTable;
 }
 
 /** The bucket's current owner, which a split or merge may have changed during the flush. */
@@ -292,7 +290,7 @@ const releaseAux = (context: ReleaseContext, item: AuxRecord): void =>
 
 /** Writes a key's state as of the start of the flush, updates the expiry index, and marks the key for secondary indexes. */
 function writeKey(
-  { prefixes, flushNumber, batch, indexesExpiry, indexes }: WriteContext,
+  { prefixes, flushNumber, batch, indexesExpiry, segments }: WriteContext,
   item: CachedKey,
 ): void {
   const { meta, record } = item.atFlushStart ?? item;
@@ -317,7 +315,7 @@ function writeKey(
       batch.put(indexKey, encodeRecord(indexKey, EMPTY_PAYLOAD));
     }
   }
-  indexes.mark(batch, flushNumber, storagePrefix, item, meta, item.storedType);
+  segments.mark(batch, flushNumber, storagePrefix, item, meta, item.storedType);
   item.storedType = meta === null ? null : meta.type;
   item.storedExpiry = expiresAt;
 }

@@ -164,7 +164,7 @@ export class KeyOverlay implements CachedKeys {
     cachedKey.record = null;
     cachedKey.value = null;
     this.#shard.expiryIndex.onPut(cachedKey, null);
-    this.#shard.markChanged(KEY_OVERHEAD_BYTES + cachedKey.key.length);
+    this.#shard.markChanged(this.#overheadBytes(cachedKey));
   }
 
   /** Evicts a key after a flush, unless it has changed again. */
@@ -237,6 +237,11 @@ export class KeyOverlay implements CachedKeys {
     const before = cachedKey.record?.length ?? 0;
     if (!cachedKey.beginChange(this.#shard.context.overlay.nextFlush)) return before;
     this.dirty.push(cachedKey);
-    return -(KEY_OVERHEAD_BYTES + cachedKey.key.length);
+    return -this.#overheadBytes(cachedKey);
+  }
+
+  /** What a dirty key counts toward the next flush, besides its record. */
+  #overheadBytes(ref: KeyRef): number {
+    return KEY_OVERHEAD_BYTES + ref.key.length + this.#shard.context.segments.markerBytes(ref);
   }
 }

@@ -141,6 +141,65 @@ describe('an index', () => {
     expect(await find(state, 'open')).toEqual(keysUpTo(60));
   });
 
+  it('indexes other keys while hot ones are marked again during every step', async () => {
+    const { state, shard, analyzer } = await openIndexedShard({
+      indexLimits: { stepDocuments: 1 },
+    });
+    analyzer.onRead = async (key) => {
+      if (analyzer.analyzed.includes('doc:2')) return;
+      await updateCollection(shard, key, { status: `v${analyzer.analyzed.length}` });
+      await state.flush();
+    };
+    await load(shard, 3);
+    await state.flush();
+    await until(() => analyzer.analyzed.includes('doc:2') || analyzer.analyzed.length > 10);
+    expect(analyzer.analyzed.slice(0, 3)).toEqual(keysUpTo(3));
+  });
+
+  it('takes no more space while the disk is low, but frees it and stays correct', async () => {
+    const { state, shard, store, setDiskLow, analyzer } = await openIndexedShard();
+    await load(shard, 3);
+    await settle(state);
+    setDiskLow(true);
+    await updateCollection(shard, 'doc:new', { status: 'open' });
+    await del(shard, 'doc:0');
+    await state.flush();
+    await until(async () => (await countIndexRecords(store)).R === 2);
+    expect(await find(state, 'open')).toEqual(['doc:1', 'doc:2', 'doc:new']);
+    expect(analyzer.analyzed).toHaveLength(4);
+    setDiskLow(false);
+    await settle(state);
+    expect((await countIndexRecords(store)).R).toBe(3);
+  });
+
+  it('goes on with the other buckets if a key is damaged', async () => {
+    const { state, shard, store, analyzer, hooks } = await openIndexedShard({
+      recordCacheBytes: 0,
+    });
+    const analysis = gate();
+    analyzer.onRead = () => analysis.opened;
+    await load(shard, 1);
+    await state.flush();
+    await until(() => analyzer.analyzed.length > 0);
+    for (const key of ['doc:bad', 'doc:good'])
+      await updateCollection(shard, key, { status: 'open' });
+    await state.flush();
+    const isBadKey = (key: Buffer) => !isIndexRecord(key, 'M') && key.includes('doc:bad');
+    await damage(store, isBadKey, (value) => value.fill(0xff, 3, 5));
+    analysis.open();
+    await until(() => analyzer.analyzed.includes('doc:good'));
+    expect(hooks.corrupt).toHaveLength(1);
+    await state.close();
+  });
+
+  it('counts the markers of a changed key toward the size of the next flush', async () => {
+    const { state, shard } = await openIndexedShard();
+    for (let id = 8; id < 18; id++) state.indexes.add({ ...INDEX, id });
+    await updateCollection(shard, `doc:${'k'.repeat(1000)}`, { status: 'open' });
+    expect(state.stats().activeBytes).toBeGreaterThan(11_000);
+    await state.close();
+  });
+
   it('ignores the keys that FLUSHDB has removed before they are collected', async () => {
     const { state, shard, store } = await openIndexedShard();
     await load(shard, 20);
@@ -182,6 +241,31 @@ describe('a backfill', () => {
     await state.flush();
     state.indexes.add({ ...INDEX, prefixes: ['{t}a', '{t}c', '\xff'] });
     await settle(state);
+    expect(await find(state, 'open')).toEqual(keys);
+    await expectIntact(state);
+  });
+
+  it('ends even if a client keeps appending keys to one bucket', async () => {
+    const { state, shard, analyzer } = await openWithData(0, {
+      indexLimits: { stepDocuments: 20 },
+    });
+    const keys: string[] = [];
+    const append = async (): Promise<void> => {
+      const key = `doc:{t}${String(keys.length).padStart(5, '0')}`;
+      keys.push(key);
+      await updateCollection(shard, key, { status: 'open' });
+    };
+    const isFilling = () => state.indexes.stats(shard.descriptor, INDEX.id).readyBuckets < 256;
+    for (let i = 0; i < 50; i++) await append();
+    await state.flush();
+    analyzer.onRead = async () => {
+      if (!isFilling() || keys.length > 1000) return;
+      await append();
+      await state.flush();
+    };
+    state.indexes.add(INDEX);
+    await settle(state);
+    expect(keys.length).toBeLessThan(1000);
     expect(await find(state, 'open')).toEqual(keys);
     await expectIntact(state);
   });
