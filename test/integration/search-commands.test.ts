@@ -1,6 +1,5 @@
 /** The FT.* commands on a real cluster with four shards, through every API. */
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/client/client.js';
+import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { type Plain, RespClient } from '../redis/support/resp-client.js';
 import { type LocalCluster, useSandbox } from './support.js';
@@ -13,7 +12,6 @@ const COUNT = 'FT.SEARCH orders * LIMIT 0 0';
 
 const sandbox = useSandbox('all');
 let cluster: LocalCluster;
-let client: Client;
 
 const address = (node: number, listener: string) => cluster.nodes[node - 1]!.addresses[listener]!;
 
@@ -32,9 +30,7 @@ const orders = (count: number, first = 0): string[] =>
 beforeAll(async () => {
   cluster = await sandbox.up();
   await spreadLeaders(cluster);
-  client = await connect({ endpoints: grpcEndpoints(cluster), timeoutMs: 60_000 });
 });
-afterAll(() => client?.close());
 
 beforeEach(async () => {
   const replies = await (await open(1)).all('FLUSHALL', ...orders(20), CREATE, ...orders(20, 20));
@@ -57,6 +53,8 @@ it('answers for the whole cluster on every node and port, in both protocols', as
 });
 
 it('works through the client, the CLI and the REST protocol', async () => {
+  const client = await connect({ endpoints: grpcEndpoints(cluster), timeoutMs: 60_000 });
+  onTestFinished(() => client.close());
   const [name = '', ...args] = TOP.split(' ');
   expect(JSON.stringify(await client.call(name, args))).toContain('total_results');
   const { stdout } = await sandbox.rkv(['exec', '--name', cluster.name, name, ...args]);
@@ -118,8 +116,9 @@ it('lets clients discover the commands, and names those that are missing', async
 
 // This turns on access control, so it comes last.
 it("confines a user to the indexes of the user's own keys", async () => {
+  await (await open(1)).run('ACL SETUSER root on >a-long-password ~* &* +@all');
   const [admin, ann] = [await open(1), await open(1)];
-  await admin.all('ACL SETUSER root on >a-long-password ~* &* +@all', 'AUTH root a-long-password');
+  await admin.run('AUTH root a-long-password');
   expect(await admin.run('ACL SETUSER ann on >a-long-password ~user:* +@search')).toBe('+OK');
   expect(await ann.run('AUTH ann a-long-password')).toBe('+OK');
   for (const line of [COUNT, 'FT.DROPINDEX orders', 'FT.CREATE all SCHEMA name TAG'])

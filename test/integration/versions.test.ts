@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
+import { INITIAL_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { ENTRY_VERSION } from '../../src/kv/entry/types.js';
@@ -163,7 +163,7 @@ it('rolls back a held upgrade under writes, but not a finished one', {
 });
 
 it('starts a new cluster at the latest version, whose backup a held cluster refuses', async () => {
-  const refusal = `needs cluster version ${CURRENT + 1}, but the cluster is at ${CURRENT}`;
+  const refusal = `needs cluster version ${CURRENT + 1}, but the cluster is at ${INITIAL_CLUSTER_VERSION}`;
   const backup = (node: Running, ...args: string[]) =>
     sandbox.rkv(['backup', ...args, '--endpoints', node.grpc]);
 
@@ -188,7 +188,7 @@ it('starts a new cluster at the latest version, whose backup a held cluster refu
   ]);
   const [first, , held] = nodes;
   client = await open(nodes);
-  expect(await version()).toBe(CURRENT);
+  expect(await version()).toBe(INITIAL_CLUSTER_VERSION);
   for (const command of [['restore'], ['restore-keys', '--existing', 'keep']])
     expect(await backup(first, ...command, 'new.rkvb')).toMatchObject({
       code: 7,
