@@ -14,6 +14,7 @@ import type { Posting, Row } from '../../storage/store/index/encoding.js';
 import type { IndexView } from '../../storage/store/index/index-view.js';
 import type { TermRange } from '../../storage/store/index/types.js';
 import type { SearchBudget } from './search-budget.js';
+import { unionOf } from './terms.js';
 import type { Clause } from './types.js';
 
 /** Beyond this, a clause's postings are only counted, and are read again if it wins. */
@@ -26,19 +27,7 @@ const FULL_SCAN_SHARE = 1 / 3;
 /** Few seeks cost less than finding out how many rows there are. */
 const MIN_FULL_SCAN_POSTINGS = 256;
 
-/** Sorts the ranges, and joins those that overlap, so that no posting is read twice. */
-export function normalize(clause: Clause): Clause {
-  const ranges: [ByteKey, ByteKey][] = [];
-  for (const [from, to] of clause.toSorted(([a], [b]) => (a < b ? -1 : Number(a > b)))) {
-    const last = ranges.at(-1);
-    if (from >= to) continue;
-    if (last === undefined || from > last[1]) ranges.push([from, to]);
-    else if (to > last[1]) last[1] = to;
-  }
-  return ranges;
-}
-
-/** The first of the sorted terms that is in one of the clause's normalized ranges. */
+/** The first of the sorted terms that is in one of the clause's ranges, which `unionOf` has sorted. */
 export function firstTermIn(clause: Clause, terms: readonly ByteKey[]): ByteKey | undefined {
   let next = 0;
   for (const term of terms) {
@@ -108,7 +97,7 @@ export async function* candidateRows(
 /** Returns the clauses that have ended first, smallest first. Returns none if a full scan is better. */
 async function race(view: IndexView, clauses: readonly Clause[], budget: SearchBudget) {
   const contenders = clauses
-    .map(normalize)
+    .map(unionOf)
     // Each range costs a seek.
     .sort((a, b) => a.length - b.length)
     .slice(0, MAX_RACING_CLAUSES)

@@ -11,7 +11,7 @@ import type { IndexView, PendingKey } from '../../storage/store/index/index-view
 import { type PendingRowCache, rowMemory } from '../../storage/store/index/pending-row-cache.js';
 import type { IndexDefinition, StoredDocument } from '../../storage/store/index/types.js';
 import type { ReadTime } from '../evaluation/shard-source.js';
-import { candidateRows, firstTermIn, normalize } from './candidates.js';
+import { candidateRows, firstTermIn } from './candidates.js';
 import type { SearchBudget } from './search-budget.js';
 import {
   analyzeStored,
@@ -19,6 +19,7 @@ import {
   MAX_CONTENT_BYTES,
   readContent,
 } from './stored-content.js';
+import { unionOf } from './terms.js';
 import type { Clause, DocumentContent, IndexedDocument, IndexSource } from './types.js';
 
 /** The query has met an expiry that the clock has passed, but log time has not. See `needsTime`. */
@@ -93,7 +94,7 @@ export class ShardIndexSource implements IndexSource {
 
   /** Like `totals`, it includes expired keys until they are purged. A document counts once per term. */
   async count(clause: Clause): Promise<number> {
-    const ranges = normalize(clause);
+    const ranges = unionOf(clause);
     let count = 0;
     const countRow = (row: Row): undefined => {
       if (firstTermIn(ranges, row.terms) !== undefined) count++;
