@@ -3,8 +3,8 @@
  *
  * - `--seed N` replays one seed and prints its full trace.
  * - `--seeds N` runs N seeds in parallel, starting at `--from` in steps of `--every`.
- * - `--focus transactions`, `swarm`, `latency` or `damage` runs the seeds of that kind. `--from` counts
- *   from the first of them.
+ * - `--focus transactions`, `swarm`, `latency`, `damage` or `search` runs the seeds of that kind. `--from`
+ *   counts from the first of them.
  * - `--seconds N` starts no further seeds after N seconds.
  * - `--pick N` prints the N seeds with the best coverage per CPU time.
  *
@@ -23,7 +23,7 @@ import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from './sim/report.js';
 import { runSeeds, type WorkerResult } from './sim/workers.js';
 
 const USAGE =
-  'npm run sim -- [--focus transactions|swarm|latency|damage] [--seeds N] [--from N] [--every N] [--seconds N] [--workers N] [--coverage] [--pick N] | --seed N';
+  'npm run sim -- [--focus transactions|swarm|latency|damage|search] [--seeds N] [--from N] [--every N] [--seconds N] [--workers N] [--coverage] [--pick N] | --seed N';
 const flags = parseOptions(USAGE, {
   focus: { type: 'string' },
   seeds: { type: 'string' },
@@ -44,13 +44,13 @@ function integerFlag(
   return text === undefined ? undefined : parseInteger(USAGE, name, text, min);
 }
 
-const focus = (['transactions', 'swarm', 'latency', 'damage'] as const).find(
+const focus = (['transactions', 'swarm', 'latency', 'damage', 'search'] as const).find(
   (kind) => kind === flags.focus,
 );
 if (focus !== flags.focus)
   exitWithUsage(
     USAGE,
-    `--focus must be 'transactions', 'swarm', 'latency' or 'damage', not '${flags.focus}'.`,
+    `--focus must be 'transactions', 'swarm', 'latency', 'damage' or 'search', not '${flags.focus}'.`,
   );
 const replaySeed = integerFlag('seed');
 const seedCount = integerFlag('seeds', 1) ?? 200;

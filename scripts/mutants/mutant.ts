@@ -16,7 +16,7 @@ export interface SimulatorDetector {
   /** Runs the seeds from 1 up to this number. */
   readonly seeds: number;
   /** Counts from the first of the short seeds of this kind. */
-  readonly focus?: 'transactions' | 'swarm';
+  readonly focus?: 'transactions' | 'swarm' | 'search';
   /** The invariant that one of the seeds must violate. Defaults to any invariant. */
   readonly invariant?: string;
 }

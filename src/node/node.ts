@@ -504,6 +504,7 @@ function createRaftStore(
     ...(observer === null ? {} : { trace: (group, event) => observer.trace(group, event) }),
   });
   observer?.raftStore(raftStore);
+  observer?.indexes?.(storage.state.indexes);
   return raftStore;
 }
 

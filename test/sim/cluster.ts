@@ -81,6 +81,7 @@ export class Cluster {
           gcBatchSize: plan.gcBatchSize,
           syncReadBudgetMs: plan.syncReadBudgetMs,
           osCache: plan.osCache,
+          indexLimits: plan.indexLimits,
           keyCacheBytes: plan.options.keyCacheBytes,
           cpuMsPerWrite: plan.cpuMsPerWrite,
           onBug: (node, error) => this.fail('no unexpected node exits', describe(node, error)),

@@ -3,6 +3,7 @@
  * al. 2012): omitting some features lets a run explore the others more deeply.
  */
 import { defaultOptions, type Options } from '../../src/config/options.js';
+import type { IndexLimits } from '../../src/storage/store/index/types.js';
 import { DEFAULT_PAGE_BYTES } from '../../src/storage/tree/page.js';
 import type { OsCacheOptions } from './model-store/os-cache.js';
 import { Rng } from './world/rng.js';
@@ -14,10 +15,12 @@ export const FIRST_SEED = {
   swarm: 2_000_000_000,
   latency: 3_000_000_000,
   damage: 4_000_000_000,
+  search: 5_000_000_000,
 };
 export type SeedKind = keyof typeof FIRST_SEED;
 
 export function seedKind(seed: number): SeedKind {
+  if (seed >= FIRST_SEED.search) return 'search';
   if (seed >= FIRST_SEED.damage) return 'damage';
   if (seed >= FIRST_SEED.latency) return 'latency';
   if (seed >= FIRST_SEED.swarm) return 'swarm';
@@ -80,6 +83,9 @@ export interface Plan {
   readonly lastingFault: LastingFault | null;
   /** Set in a damage seed. The store of `sparedNode` stays intact; null spares none. */
   readonly damage?: { readonly sparedNode: number | null };
+  /** Set in a search seed, whose only clients are those of `SearchWorkload`. */
+  readonly search?: { readonly damagesStore: boolean };
+  readonly indexLimits?: Partial<IndexLimits> | undefined;
   readonly nodes: number;
   readonly replicas: number;
   readonly clients: number;
@@ -294,6 +300,38 @@ function damagePlan(rng: Rng): Plan {
   };
 }
 
+/** Secondary indexes, with limits so low that a few documents reach them. */
+function searchPlan(rng: Rng): Plan {
+  const base = randomPlan(rng);
+  // A move needs a node without a replica.
+  const nodes = rng.pick([3, 4, 4]);
+  const from = rng.pick([1_000, 3_000]);
+  const plan: Plan = {
+    ...base,
+    focus: null,
+    search: { damagesStore: rng.below(5) === 0 },
+    indexLimits: {
+      stepDocuments: rng.pick([2, 16, 64, 2048]),
+      markMemoryBytes: rng.pick([KIB, 8 * KIB, KIB * KIB]),
+      delayWritesBytes: rng.pick([2 * KIB, 16 * KIB, KIB * KIB]),
+      delayQueriesBytes: rng.pick([8 * KIB, KIB * KIB, KIB * KIB]),
+    },
+    nodes,
+    replicas: 3,
+    clients: 0,
+    victim: rng.below(nodes),
+    thinkMs: rng.pick([40, 80, 160]),
+    idle: null,
+    faultPhase: { from, to: from + 9_000 },
+    minActivity: { operations: 200, faults: 5, kinds: 2 },
+    spreadLeaders: rng.below(2) === 0,
+    pageBytes: randomPageBytes(rng),
+    limits: rng.below(2) === 0 ? tinyLimits(rng, [[1_500, 5_000], [5_000]]) : [],
+    options: { ...base.options, shards: rng.pick([1, 2, 2, 3]), tickMs: 100, heartbeatMs: 200 },
+  };
+  return rng.below(4) === 0 ? withColdData(plan, rng) : plan;
+}
+
 /** A light load and mostly default options, since tiny buffers would cause waits of their own. */
 function latencyPlan(seed: number, rng: Rng): Plan {
   const lastingFault = LASTING_FAULTS.at(
@@ -376,6 +414,7 @@ export const ONE_SHARD_OFFSET = 500_000_000;
 
 export function planForSeed(seed: number, rng: Rng): Plan {
   const kind = seedKind(seed);
+  if (kind === 'search') return searchPlan(rng);
   if (kind === 'damage') return damagePlan(rng);
   if (kind === 'latency') return latencyPlan(seed, rng);
   const plan = shardedPlan(seed, rng);

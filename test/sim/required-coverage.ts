@@ -5,7 +5,7 @@
 
 import { BUGGIFY_COVERAGE } from './faults/buggify.js';
 import { DAMAGE_FAULTS } from './faults/damage.js';
-import { ALL_FAULTS, COMMIT_FAULTS } from './faults/nemesis.js';
+import { ALL_FAULTS, COMMIT_FAULTS, SEARCH_FAULTS } from './faults/nemesis.js';
 import { RECOVERY_STEPS, STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
 import { TRIGGERS } from './faults/trigger-watcher.js';
 import { CHUNK_EVENTS, CHUNK_PHASES } from './invariants/long-commands.js';
@@ -336,11 +336,32 @@ const LATENCY_COVERAGE = [
   'subscriber: pmessage',
 ];
 
+const SEARCH_COVERAGE = [
+  ...SEARCH_FAULTS.map(({ kind }) => `fault: ${kind}`),
+  'checked: searches equal a full scan',
+  'checked: searches see acknowledged writes',
+  'checked: indexes are sound',
+  ...['ok', 'stale-catalog', 'not-ready', 'needs-time'].map((outcome) => `search: ${outcome}`),
+  'search: among locks',
+  'search: during writes',
+  'index-info: ok',
+  'query: no such index',
+  ...['filling', 'ready', 'clearing'].map((phase) => `index: bucket ${phase}`),
+  'index: marker written',
+  'index: replica opened with a complete index',
+  'index: repaired',
+  ...['RENAME', 'EVAL', 'HPEXPIRE', 'PERSIST', 'FLUSHDB', 'DD'].map((name) => `command: ${name}`),
+  'transaction: committed in chunks',
+  'applied: split',
+  'applied: merge',
+];
+
 export const REQUIRED_COVERAGE: Record<SeedKind, readonly string[]> = {
   ordinary: ORDINARY_COVERAGE,
   transactions: TRANSACTION_COVERAGE,
   swarm: SWARM_COVERAGE,
   latency: LATENCY_COVERAGE,
+  search: SEARCH_COVERAGE,
   damage: [
     ...DAMAGE_FAULTS.map(({ kind }) => `fault: ${kind}`),
     'checked: damage is repaired or kept',

@@ -26,6 +26,7 @@ import { ElectionSafety } from './invariants/election-safety.js';
 import { EqualDigests } from './invariants/equal-digests.js';
 import { ExpectedErrors } from './invariants/expected-errors.js';
 import { Expiry } from './invariants/expiry.js';
+import { Indexes } from './invariants/indexes.js';
 import type { Invariant } from './invariants/invariant.js';
 import { LeaderCompleteness } from './invariants/leader-completeness.js';
 import { Linearizability } from './invariants/linearizability.js';
@@ -43,19 +44,22 @@ import { ReadLayers } from './invariants/read-layers.js';
 import { ReadsAfterWatch } from './invariants/reads-after-watch.js';
 import { Repair } from './invariants/repair.js';
 import { Rewrites } from './invariants/rewrites.js';
+import { Searches } from './invariants/searches.js';
+import { SearchesAfterWrites } from './invariants/searches-after-writes.js';
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { TemporaryKeys } from './invariants/temporary-keys.js';
 import { Transactions } from './invariants/transactions.js';
 import { Watches } from './invariants/watches.js';
 import { LogMirror } from './node/log-mirror.js';
-import { type Feature, planForSeed } from './plan.js';
+import { type Feature, planForSeed, seedKind } from './plan.js';
 import { type Backup, BackupWorkload, stringOf } from './workload/backups.js';
 import type { Outcome } from './workload/client.js';
 import { GuardedReadWorkload, hasGuardedReads } from './workload/guarded-reads.js';
 import { latin1 } from './workload/operation.js';
 import { ORDERED_KEYS, PipelineWorkload } from './workload/pipelines.js';
 import { QueueWorkload } from './workload/queues.js';
+import { SearchWorkload } from './workload/searches.js';
 import { TemporaryKeyWorkload } from './workload/temporary-keys.js';
 import { WatchWorkload } from './workload/watchers.js';
 import { Rng } from './world/rng.js';
@@ -88,6 +92,8 @@ const BLOCKING_ATTEMPT_MS = 15_000;
 /** A long command whose call was dropped keeps its locks for up to two request timeouts. */
 const LONG_OPERATION_MS = 10_000;
 const WATCH_CATCH_UP_MS = 15_000;
+/** Lets a search client's last request time out, and the indexers finish. */
+const INDEX_CATCH_UP_MS = 30_000;
 
 export class Run {
   readonly mirror = new LogMirror();
@@ -109,6 +115,9 @@ export class Run {
   readonly expectedErrors = new ExpectedErrors();
   readonly normalLatency = new NormalLatency();
   readonly repair = new Repair();
+  readonly searches = new Searches(() => this.cluster);
+  readonly searchesAfterWrites = new SearchesAfterWrites();
+  readonly indexes = new Indexes(() => this.cluster, this.searches.history);
   /** Set if no intact copy of some group is left, so that the cluster cannot serve again. */
   isBeyondRepair = false;
   readonly acknowledged: AcknowledgedIsDurable;
@@ -126,6 +135,7 @@ export class Run {
   readonly queues: QueueWorkload;
   readonly guardedReads: GuardedReadWorkload;
   readonly temporaryKeyClients: TemporaryKeyWorkload;
+  readonly searchClients: SearchWorkload;
   readonly seed: number;
   readonly feed: FeedFollower;
   operations = 0;
@@ -163,6 +173,9 @@ export class Run {
       this.expectedErrors,
       this.normalLatency,
       this.repair,
+      ...(seedKind(seed) === 'search'
+        ? [this.searches, this.searchesAfterWrites, this.indexes]
+        : []),
     ];
     this.cluster = new Cluster({
       seed,
@@ -207,6 +220,12 @@ export class Run {
       this.temporaryKeys,
       new Rng(seed + 7).fork(),
     );
+    this.searchClients = new SearchWorkload(
+      this.cluster,
+      this.searches,
+      this.searchesAfterWrites,
+      new Rng(seed + 9).fork(),
+    );
   }
 
   #onDisk(node: number, bytes: Uint8Array): boolean {
@@ -236,12 +255,7 @@ export class Run {
     const { swarm, lastingFault } = cluster.plan;
     if (cluster.plan.damage) for (const node of cluster.nodes) node.rebuildsStore = true;
     cluster.start();
-    if (swarm?.has('watcher') ?? true) this.watchers.start();
-    if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
-    if (swarm?.has('queues')) this.queues.start();
-    if (cluster.plan.limits.length > 0) this.temporaryKeyClients.start();
-    if (followsFeed(this.seed)) this.feed.start();
-    if (hasGuardedReads(this.seed)) this.guardedReads.start();
+    this.#startWorkloads();
     trackClockLag(cluster);
     if (lastingFault !== null) return runLastingFault(cluster, lastingFault, this.normalLatency);
     await cluster.run(cluster.plan.faultPhase.from);
@@ -260,6 +274,21 @@ export class Run {
     await cluster.run(MAX_FAULT_PHASE_MS, enough);
   }
 
+  #startWorkloads(): void {
+    const { swarm, search, limits } = this.cluster.plan;
+    if (search) {
+      this.indexes.start();
+      this.searchClients.start();
+      return;
+    }
+    if (swarm?.has('watcher') ?? true) this.watchers.start();
+    if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
+    if (swarm?.has('queues')) this.queues.start();
+    if (limits.length > 0) this.temporaryKeyClients.start();
+    if (followsFeed(this.seed)) this.feed.start();
+    if (hasGuardedReads(this.seed)) this.guardedReads.start();
+  }
+
   async #runSwarm(features: ReadonlySet<Feature>): Promise<void> {
     const { cluster } = this;
     cluster.timeline.log(`features: ${[...features].join(', ')}`);
@@ -269,10 +298,15 @@ export class Run {
     stop();
   }
 
+  get #completedOperations(): number {
+    return this.operations + this.searchClients.operations;
+  }
+
   #activityShortfall(): string | null {
     const { counts, total } = this.nemesis;
     const { minActivity } = this.cluster.plan;
-    if (this.operations < minActivity.operations) return `${this.operations} completed operations`;
+    const operations = this.#completedOperations;
+    if (operations < minActivity.operations) return `${operations} completed operations`;
     if (total < minActivity.faults) return `${total} faults`;
     return counts.size < minActivity.kinds ? `faults of ${counts.size} kinds` : null;
   }
@@ -288,6 +322,7 @@ export class Run {
     this.queues.stop();
     this.guardedReads.stop();
     this.temporaryKeyClients.stop();
+    this.searchClients.stop();
     this.feed.finish();
     for (const client of cluster.clients) client.stop();
     if (cluster.plan.damage) this.isBeyondRepair = !(await this.repair.wait(cluster));
@@ -333,6 +368,24 @@ export class Run {
       ),
     );
     timeline.log(`healed in ${timeline.now - started} ms`);
+  }
+
+  /** Runs the final queries of a search seed, and waits until every index equals its data. */
+  async awaitIndexes(): Promise<void> {
+    const { cluster, searchClients, indexes } = this;
+    const waitFor = async (findProblem: () => string | null): Promise<void> => {
+      const deadline = cluster.timeline.now + INDEX_CATCH_UP_MS;
+      while (cluster.violation === null) {
+        const problem = findProblem();
+        if (problem === null) return;
+        if (cluster.timeline.now >= deadline) cluster.fail(indexes.name, problem);
+        else await cluster.run(cluster.timeline.now + POLL_MS);
+      }
+    };
+    const unanswered = () => (searchClients.isIdle ? null : 'a client is still waiting');
+    await waitFor(unanswered);
+    searchClients.finish();
+    await waitFor(() => unanswered() ?? this.#convergenceProblem() ?? indexes.problem());
   }
 
   /** Waits for the watchers to receive every change so far, and checks what they received. */
@@ -426,6 +479,8 @@ export class Run {
       this.transactions.check();
       this.rewrites.check();
       this.deliveries.check();
+      this.searches.check();
+      this.searchesAfterWrites.check();
       this.slots.assertCovers(this.#ranges());
     });
     const shortfall = this.#activityShortfall();
@@ -451,7 +506,7 @@ export class Run {
       hash: trace.hash,
       events: trace.events,
       simulatedMs: timeline.now,
-      operations: this.operations,
+      operations: this.#completedOperations,
       faults: cluster.plan.lastingFault === null ? nemesis.total : 1,
       faultKinds: nemesis.counts.size,
       nodes: cluster.plan.nodes,
@@ -475,6 +530,7 @@ export async function runSeed(
     return run.result();
   }
   if (run.cluster.violation === null) await run.awaitBalance();
+  if (run.cluster.violation === null && run.cluster.plan.search) await run.awaitIndexes();
   if (run.cluster.violation === null) await run.awaitGc();
   if (run.cluster.violation === null) await run.awaitWatchers();
   if (run.cluster.violation === null) run.checkHistories();

@@ -41,7 +41,11 @@ export class ReplayModel {
 
   /** Returns a key of database 0. */
   get(key: string): BackupKey | undefined {
-    return this.#keys.get(idOf({ bucket: keyBucket(toBuffer(key)), database: 0, key }));
+    return this.find({ bucket: keyBucket(toBuffer(key)), database: 0, key });
+  }
+
+  find(ref: KeyRef): BackupKey | undefined {
+    return this.#keys.get(idOf(ref));
   }
 
   /** A missing key counts as 0. */
@@ -57,7 +61,7 @@ export class ReplayModel {
     }
   }
 
-  apply({ writes, clears }: ChangeBatch): void {
+  apply({ writes, clears }: Pick<ChangeBatch, 'writes' | 'clears'>): void {
     // A write may depend on a key that another write of the batch replaces.
     for (const key of writes.map((write) => this.#toKey(write))) {
       if (key.type === 0) this.#keys.delete(idOf(key));

@@ -11,6 +11,7 @@ import { CORRUPTION_FAULTS } from './corruption.js';
 import { DAMAGE_FAULTS } from './damage.js';
 import { DISK_FAULTS } from './disks.js';
 import type { Fault, FaultContext } from './fault.js';
+import { INDEX_FAULTS } from './indexes.js';
 import { LEASE_FAULTS } from './leases.js';
 import { MEMBER_FAULTS } from './membership.js';
 import { MERGE_FAULTS } from './merges.js';
@@ -66,6 +67,16 @@ const DAMAGE_COMPANIONS = [
   MOVE_FAULTS,
 ].flat();
 
+/** The faults of search seeds. Their checks of expiry need sound clocks. */
+export const SEARCH_FAULTS: readonly Fault[] = [
+  ...INDEX_FAULTS,
+  ...[...SPLIT_FAULTS, ...MERGE_FAULTS, ...MOVE_FAULTS, ...STEP_FAULTS].map(shorten(3)),
+  ...[PROCESS_FAULTS, NETWORK_FAULTS, DISK_FAULTS, MEMBER_FAULTS].flat().map(shorten(1)),
+  ...SNAPSHOT_FAULTS,
+  ...TRIGGERED_FAULTS,
+];
+const STORE_CORRUPTION = CORRUPTION_FAULTS.filter(({ kind }) => kind !== 'corrupt WAL segment');
+
 /** Minimum number of fault kinds enabled per seed. */
 const MIN_KINDS = 5;
 
@@ -85,8 +96,14 @@ export class Nemesis {
   constructor(cluster: Cluster, rng: Rng, context: Omit<FaultContext, 'operator'>) {
     this.#cluster = cluster;
     this.#rng = rng;
-    const { focus, swarm, lastingFault } = cluster.plan;
+    const { focus, swarm, lastingFault, search } = cluster.plan;
     if (lastingFault !== null) this.#faults = [];
+    else if (search)
+      this.#faults = [
+        ...INDEX_FAULTS,
+        ...rng.subset(SEARCH_FAULTS.slice(INDEX_FAULTS.length), 300 + rng.below(600)),
+        ...(search.damagesStore ? STORE_CORRUPTION.map(shorten(8)) : []),
+      ];
     else if (cluster.plan.damage)
       this.#faults = [...DAMAGE_FAULTS, ...rng.subset(DAMAGE_COMPANIONS, 300)];
     else if (swarm !== null)
@@ -94,6 +111,7 @@ export class Nemesis {
     else this.#faults = focus === 'commits' ? COMMIT_FAULTS : chooseFaults(rng, focus);
     this.#meanMs = focus === 'commits' ? rng.between(80, 200) : rng.between(500, 2_500);
     if (cluster.plan.damage) this.#meanMs /= 2;
+    if (search) this.#meanMs /= 3;
     this.operator = new Operator(cluster, rng.fork());
     this.#context = { ...context, operator: this.operator };
     const corrupts = this.#faults.some(({ kind }) =>

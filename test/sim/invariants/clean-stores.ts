@@ -9,9 +9,10 @@
  * - nothing remains of deleted, overwritten, flushed or replaced data.
  */
 
-import { type ByteKey, fromByteKey } from '../../../src/common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { getUint56 } from '../../../src/common/integers.js';
 import { HASH, LIST } from '../../../src/kv/handler/txn.js';
+import { CATALOG_KEY } from '../../../src/kv/search/catalog.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
@@ -24,6 +25,7 @@ import {
   DATA_KEY_HEADER_BYTES,
   decodeExpiryKey,
   decodePageKey,
+  INDEX_RANGE,
   storagePrefixOf,
   TABLE_CODES,
   TABLE_PREFIX_BYTES,
@@ -50,6 +52,11 @@ import { assertInvariant, type Invariant } from './invariant.js';
 
 /** GC must finish within this time once the load stops. */
 export const GC_TIMEOUT_MS = 20_000;
+
+const INDEX_KEY_START = toByteKey(INDEX_RANGE.gte);
+
+/** Whether a store key belongs to a secondary index. `Indexes` audits those. */
+export const isIndexKey = (key: ByteKey): boolean => key.startsWith(INDEX_KEY_START);
 
 export interface AuditableNode {
   readonly id: number;
@@ -203,7 +210,8 @@ class StoreAudit {
         elements.every(({ name }, i) => i === 0 || (elements[i - 1] as Element).name < name),
         'names are out of order',
       );
-    if (type === HASH) checkHash(elements, header);
+    // The catalog has the type of a hash, but no fields.
+    if (type === HASH && tree.key !== CATALOG_KEY.key) checkHash(elements, header);
   }
 
   /** Claims the pages below `page`, and returns their elements. */
@@ -281,6 +289,7 @@ function checkHash(elements: readonly Element[], header: Uint8Array): void {
 /** Whether a record of a replica fails its checksum. */
 export function hasDamagedRecord(records: Iterable<readonly [ByteKey, Buffer]>): boolean {
   for (const [name, value] of records) {
+    if (isIndexKey(name)) continue;
     const key = fromByteKey(name);
     const decode = tableOfKey(key) === TABLE_CODES.keys ? decodeKeyMeta : decodeRecord;
     if (storagePrefixOf(key) !== 0 && decode(key, value) === null) return true;
@@ -298,6 +307,7 @@ export function auditRecords(
 ): { readonly problem: string | null; readonly collections: number } {
   const audit = new StoreAudit(prefixes);
   for (const [name, value] of records) {
+    if (isIndexKey(name)) continue;
     const problem = audit.add(Buffer.from(name, 'latin1'), value);
     if (problem !== null) return { problem, collections: 0 };
   }

@@ -338,6 +338,11 @@ export class ModelDisk {
     else yield* this.#contents();
   }
 
+  /** Reads a record of the open store, without faults or latency. */
+  peek(key: ByteKey): Buffer | undefined {
+    return this.#store?.data.get(key, this.#store.data.sequence);
+  }
+
   *keys(): Generator<ByteKey> {
     for (const [key] of this.records()) yield key;
   }

@@ -14,6 +14,8 @@ import type { JoinOptions, RunningNode } from '../../../src/node/types.js';
 import { type GroupId, type NodeId, nodeId } from '../../../src/shard/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { ReadMeter } from '../../../src/storage/engine/read-meter.js';
+import type { IndexStore } from '../../../src/storage/store/index/index-store.js';
+import type { IndexLimits } from '../../../src/storage/store/index/types.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import type { LockedDir } from '../../../src/tools/recover/survivor.js';
 import { InlineWorker } from '../../support/inline-worker.js';
@@ -43,6 +45,7 @@ export interface SimNodeDeps {
   readonly gcBatchSize: number;
   readonly syncReadBudgetMs: number;
   readonly osCache?: OsCacheOptions | undefined;
+  readonly indexLimits?: Partial<IndexLimits> | undefined;
   readonly keyCacheBytes: number;
   readonly cpuMsPerWrite: number;
   readonly bootstrapNodes: ReadonlyMap<NodeId, string>;
@@ -132,6 +135,10 @@ export class SimNode {
     return replicas.flatMap(({ stateMachine }) =>
       stateMachine === null ? [] : [stateMachine.state],
     );
+  }
+
+  get indexes(): IndexStore | undefined {
+    return this.up ? this.running?.indexes : undefined;
   }
 
   /** Checks the store for garbage and inconsistencies, and counts its collections. */
@@ -379,6 +386,7 @@ export class SimNode {
       },
       cleanupBatchRecords: this.deps.gcBatchSize,
       syncReadBudgetMs: this.deps.syncReadBudgetMs,
+      indexLimits: this.deps.indexLimits ?? {},
       openTransport: async (options) => {
         const transport = new SimTransport(this.deps.network, process, options);
         running.transport = transport;

@@ -27,6 +27,7 @@ export interface ScenarioOptions {
   readonly spreadLeaders?: boolean;
   readonly options?: Partial<Options>;
   readonly osCache?: Plan['osCache'];
+  readonly indexLimits?: Plan['indexLimits'];
   /** An observer in addition to the invariant checkers. */
   readonly watcher?: Watcher;
   /** Turns the invariant checkers off, for a scenario that gives up committed entries. */
@@ -66,14 +67,19 @@ export class Scenario {
 
   private constructor(config: ScenarioOptions) {
     const { nodes = 3, seed = 1, options = {}, watcher } = config;
-    const { replicas = nodes, spreadLeaders = true, osCache } = config;
+    const { replicas = nodes, spreadLeaders = true, osCache, indexLimits } = config;
     this.#invariants = new ScenarioInvariants((node, bytes) =>
       this.node(node).disk.holdsDurably(bytes, '.wal'),
     );
     const watchers = config.rewritesHistory ? [] : this.#invariants.watchers;
     this.cluster = new Cluster({
       seed,
-      plan: () => ({ ...scenarioPlan(nodes, replicas, options), spreadLeaders, osCache }),
+      plan: () => ({
+        ...scenarioPlan(nodes, replicas, options),
+        spreadLeaders,
+        osCache,
+        indexLimits,
+      }),
       watchers: watcher === undefined ? watchers : [...watchers, watcher],
       onOutcome: () => undefined,
     });

@@ -1,0 +1,73 @@
+/** Faults that widen the races of secondary indexes. Only search seeds have them. */
+
+import { toByteKey } from '../../../src/common/bytes.js';
+import type { ShardStore } from '../../../src/storage/store/shard-store.js';
+import { isIndexKey } from '../invariants/clean-stores.js';
+import type { SimNode } from '../node/sim-node.js';
+import type { Fault } from './fault.js';
+import { injectFailure } from './triggered.js';
+
+/**
+ * Makes the running process wait before it reads rows from the live store. The indexer does so after it
+ * has read the documents that it has claimed, and a query after it has taken its snapshot.
+ *
+ * @returns A function that stops delaying further reads.
+ */
+export function delayRowReads(node: SimNode, delay: () => Promise<void>): () => void {
+  const store = (node.states()[0] as ShardStore | undefined)?.context.store;
+  if (store === undefined) return () => undefined;
+  const { getMany, getIfCached } = store;
+  const isRow = (key: Uint8Array): boolean => isIndexKey(toByteKey(key));
+  const delayed: Pick<typeof store, 'getMany' | 'getIfCached'> = {
+    getMany: (keys) =>
+      keys.some(isRow) ? delay().then(() => getMany.call(store, keys)) : getMany.call(store, keys),
+    getIfCached: (key) => {
+      if (isRow(key)) return undefined;
+      return getIfCached ? getIfCached.call(store, key) : (store.getSync(key) ?? null);
+    },
+  };
+  Object.assign(store, delayed);
+  return () => void Object.assign(store, { getMany, getIfCached });
+}
+
+export const INDEX_FAULTS: readonly Fault[] = [
+  {
+    kind: 'slow row reads',
+    weight: 20,
+    durationMs: [1_000, 6_000],
+    inject({ nodes }, rng) {
+      const maxMs = rng.pick([20, 200, 800]);
+      const undos = rng.subset(nodes, 700).map((node) => {
+        const process = node.running?.process;
+        const delays = rng.fork();
+        const delay = () =>
+          new Promise<void>((resolve) =>
+            process?.schedule(delays.below(maxMs), 'row read', resolve),
+          );
+        return delayRowReads(node, delay);
+      });
+      return () => {
+        for (const undo of undos) undo();
+      };
+    },
+  },
+  {
+    kind: 'failure after an index batch',
+    weight: 10,
+    durationMs: [500, 3_000],
+    inject(cluster, rng) {
+      const node = rng.pick(cluster.nodes);
+      const { onBatch } = node.store;
+      let heal: (() => void) | null = null;
+      node.store.onBatch = (changes) => {
+        onBatch?.(changes);
+        if (heal === null && changes.some(([key]) => isIndexKey(key)) && rng.below(4) === 0)
+          heal = injectFailure(cluster, rng, node, rng.pick(['killed', 'power'] as const), 4);
+      };
+      return () => {
+        node.store.onBatch = onBatch;
+        heal?.();
+      };
+    },
+  },
+];

@@ -1,0 +1,480 @@
+/**
+ * The races of docs/internals/indexes.md, each forced to happen. Besides its own expectations, every
+ * scenario compares each query with a full scan, and ends with an audit of all stores.
+ */
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
+import { META_GROUP } from '../../../src/shard/ids.js';
+import type { Plain } from '../../redis/support/resp-client.js';
+import { delayRowReads } from '../faults/indexes.js';
+import { Indexes } from '../invariants/indexes.js';
+import { answerOf, infoNumber, isError, Searches } from '../invariants/searches.js';
+import { requestJob, requestMerge } from '../jobs.js';
+import type { Step } from '../node/step-interceptors.js';
+import { SearchClient } from '../search/client.js';
+import { createCommand, hasTag, type Index, searchAll } from '../search/model.js';
+import { command } from './client.js';
+import { call, send } from './redis-client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
+
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
+
+const ORDERS: Index = { on: 'HASH', prefixes: ['order:'] };
+const CREATE = createCommand('orders', ORDERS).join(' ');
+/** With two shards, the first two keys are in group 1, in different buckets, and the third in group 2. */
+const [FIRST, SECOND, REMOTE] = ['order:{b}', 'order:{c}', 'order:{a}'];
+const MANY = Array.from({ length: 40 }, (_, i) => `order:${i}`).sort();
+const OPTIONS = { shards: 2, balanceMs: 0, flushAgeMs: 50, logBytesPerGroup: 1024 };
+/** Every HSET of more than a few fields is a long command with several chunks. */
+const TINY_LIMITS = { shortCommandSteps: 3_000, chunkEdits: 4 };
+/** Long enough for several flushes, and for a query that does not wait. */
+const SETTLE_MS = 200;
+
+const extraFields = (value: string): string =>
+  Array.from({ length: 40 }, (_, i) => `extra${i} ${value}`).join(' ');
+
+/** Node 1 leads every group. */
+async function open(config: ScenarioOptions = {}) {
+  const searches = new Searches(() => scenario.cluster);
+  const indexes = new Indexes(() => scenario.cluster, searches.history);
+  const options = { ...OPTIONS, ...config.options };
+  const scenario: Scenario = Scenario.create({
+    spreadLeaders: false,
+    ...config,
+    options,
+    watcher: searches,
+  });
+  const { cluster } = scenario;
+  const client = new SearchClient(cluster, searches);
+  cluster.start();
+  await scenario.converge();
+  await scenario.makeLeader(1);
+  indexes.start();
+
+  const catalog = () => searches.history.catalogs()[0]!;
+  const awaitReady = () =>
+    scenario.until(
+      'the index is ready',
+      () => catalog().length > 0 && catalog().every(({ id }) => indexes.isReady(id)),
+    );
+
+  async function write(lines: readonly string[], node = 1): Promise<void> {
+    expect((await call(scenario, node, lines)).filter(isError)).toEqual([]);
+  }
+
+  /** Starts a search for a tag. The result waits for the sorted keys, or for an error. */
+  function startSearch(tag: string, node = 1): () => Promise<string[] | string> {
+    const search = searchAll(hasTag(tag));
+    let reply: Plain | undefined;
+    void client.query(scenario.node(node), 'orders', search).then((value) => {
+      reply = value;
+    });
+    return async () => {
+      await scenario.until('the search has a reply', () => reply !== undefined);
+      return isError(reply)
+        ? reply
+        : answerOf(ORDERS, search, reply!)
+            .hits.map(({ key }) => key)
+            .sort();
+    };
+  }
+
+  /** Holds the steps that `select` picks until the result is called. */
+  function holdSteps(select: (step: Step) => boolean) {
+    const held: Step[] = [];
+    const intercept = (step: Step): boolean => select(step) && held.push(step) > 0;
+    cluster.steps.active.add(intercept);
+    const release = (): void => {
+      cluster.steps.active.delete(intercept);
+      for (const step of held)
+        step.node.running?.process.schedule(0, 'held step', () => step.write(step.pending));
+    };
+    return { release, reached: () => scenario.until('a step is held', () => held.length > 0) };
+  }
+
+  /** Holds the next read of rows on node 1. */
+  function holdRowRead() {
+    let resume: (() => void) | undefined;
+    const stop = delayRowReads(scenario.node(1), () => {
+      stop();
+      return new Promise((resolve) => {
+        resume = resolve;
+      });
+    });
+    return {
+      release: () => scenario.node(1).running?.process.schedule(0, 'held read', () => resume?.()),
+      reached: () => scenario.until('a read is held', () => resume !== undefined),
+    };
+  }
+
+  /** Waits until every store has exactly the right index records. */
+  async function audit(): Promise<void> {
+    await scenario.converge();
+    for (let tries = 0; tries < 50 && indexes.problem() !== null; tries++)
+      await scenario.advance(SETTLE_MS);
+    expect(indexes.problem()).toBeNull();
+    searches.check();
+  }
+
+  const search = (tag: string, node = 1) => startSearch(tag, node)();
+  const create = async (): Promise<void> => {
+    await write([CREATE]);
+    await awaitReady();
+    await audit();
+  };
+  return {
+    scenario,
+    catalog,
+    create,
+    awaitReady,
+    write,
+    search,
+    startSearch,
+    holdSteps,
+    holdRowRead,
+    audit,
+  };
+}
+
+const shardCount = (scenario: Scenario, node: number): number =>
+  scenario
+    .node(node)
+    .states()
+    .filter(({ descriptor }) => descriptor.shard !== META_GROUP).length;
+
+const awaitShards = (scenario: Scenario, count: number): Promise<void> =>
+  scenario.until(`there are ${count} shards`, () => shardCount(scenario, 1) === count);
+
+/** Writes so much that node 3, which must be unreachable, will need a snapshot of each shard. */
+async function outrunNode3(scenario: Scenario): Promise<void> {
+  for (let i = 0; i < 20; i++) await scenario.set(`filler:${i}`, '.'.repeat(8_000));
+  await scenario.advance(1_500);
+}
+
+async function catchUpNode3(scenario: Scenario): Promise<void> {
+  await scenario.start(3);
+  const { stats } = scenario.node(3).running!.raftStore!.snapshots;
+  await scenario.until('node 3 has installed snapshots', () => stats.installed >= 2);
+}
+
+const RESHARDINGS = {
+  async split(scenario: Scenario) {
+    requestJob(scenario.cluster, { kind: 'split', args: { shard: 1, at: 64, into: 2 } });
+    await awaitShards(scenario, 3);
+    // Lets `converge` know of the child.
+    scenario.cluster.placements.children++;
+  },
+  merge(scenario: Scenario) {
+    requestMerge(scenario.cluster, 1, 2);
+    return awaitShards(scenario, 1);
+  },
+};
+
+describe('a flush that stores a key again after the indexer has claimed it', () => {
+  it.for(['keeps running', 'loses power'])('is indexed if the node %s', async (fate) => {
+    const { scenario, create, write, search, holdRowRead, audit } = await open();
+    await create();
+    const claim = holdRowRead();
+    await write([`HSET ${FIRST} tags red`]);
+    await claim.reached();
+    await write([`HSET ${FIRST} tags blue`]);
+    await scenario.advance(SETTLE_MS);
+    const nextClaim = holdRowRead();
+    claim.release();
+    await scenario.advance(SETTLE_MS);
+    // The row now says `red`, and only the marker tells that it is wrong.
+    if (fate === 'loses power') {
+      scenario.cutPower(1);
+      await scenario.start(1);
+      await scenario.makeLeader(1);
+    } else nextClaim.release();
+    expect(await search('blue')).toEqual([FIRST]);
+    expect(await search('red')).toEqual([]);
+    await audit();
+  });
+});
+
+it('finds a key that is dirty, marked or indexed', async () => {
+  const { scenario, create, write, search, holdRowRead, audit } = await open();
+  await create();
+  const claim = holdRowRead();
+  await write([`HSET ${FIRST} tags red`]);
+  expect(await search('red')).toEqual([FIRST]);
+  await claim.reached();
+  await scenario.advance(SETTLE_MS);
+  expect(await search('red')).toEqual([FIRST]);
+  claim.release();
+  await audit();
+  expect(await search('red')).toEqual([FIRST]);
+});
+
+it('answers from its snapshot while the indexer replaces the rows', async () => {
+  const { scenario, create, write, startSearch, holdRowRead, audit } = await open();
+  await write([`HSET ${FIRST} tags red`, `HSET ${SECOND} tags blue`]);
+  await create();
+  const read = holdRowRead();
+  const result = startSearch('red');
+  await read.reached();
+  await write(['MULTI', `HSET ${FIRST} tags blue`, `HSET ${SECOND} tags red`, 'EXEC']);
+  await scenario.advance(SETTLE_MS);
+  read.release();
+  expect(await result()).toEqual([FIRST]);
+  await audit();
+});
+
+describe('a query that meets an intent', () => {
+  const TRANSACTION = ['MULTI', `RENAME ${FIRST} ${REMOTE}`, `HSET ${SECOND} tags red`, 'EXEC'];
+
+  it.for([
+    ['in both shards', [1, 2]],
+    ['in the shard that loses the key', [1]],
+    ['in the shard that gains the key', [2]],
+  ] as const)('sees an acknowledged rename that is unresolved %s', async ([, groups]) => {
+    const { scenario, create, write, startSearch, holdSteps, audit } = await open();
+    await write([`HSET ${FIRST} tags red`]);
+    await create();
+    const commit = holdSteps(
+      ({ name, replica }) => name === 'commit' && groups.some((group) => group === replica.group),
+    );
+    await write(TRANSACTION);
+    await write(['HSET order:{b}later tags red']);
+    const result = startSearch('red');
+    await scenario.advance(SETTLE_MS);
+    commit.release();
+    expect(await result()).toEqual([REMOTE, 'order:{b}later', SECOND]);
+    await audit();
+  });
+
+  it('leaves out a transaction that prepares after its snapshot', async () => {
+    const { scenario, create, write, startSearch, holdSteps, audit } = await open();
+    await create();
+    let awaited: string | null = null;
+    const commit = holdSteps(({ name, id }) => {
+      awaited ??= id;
+      return name === 'commit' && id === awaited;
+    });
+    await write(['MULTI', `HSET ${FIRST} tags red`, `HSET ${REMOTE} tags red`, 'EXEC']);
+    const result = startSearch('red');
+    await scenario.advance(SETTLE_MS / 2);
+    await write([`HSET ${SECOND} tags red`]);
+    await write(['MULTI', `HSET ${SECOND}2 tags red`, `HSET ${REMOTE}2 tags red`, 'EXEC']);
+    await scenario.advance(SETTLE_MS / 2);
+    commit.release();
+    expect(await result()).toEqual([REMOTE, FIRST]);
+    await audit();
+  });
+
+  it('sees it after a split has taken the intent to another shard', async () => {
+    const { scenario, create, write, startSearch, holdSteps, audit } = await open();
+    await create();
+    const commit = holdSteps(({ name }) => name === 'commit');
+    await write(['MULTI', `HSET ${SECOND} tags red`, `HSET ${REMOTE} tags red`, 'EXEC']);
+    const result = startSearch('red');
+    await RESHARDINGS.split(scenario);
+    await write([`HSET ${FIRST} tags blue`]);
+    commit.release();
+    expect(await result()).toEqual([REMOTE, SECOND]);
+    await audit();
+  });
+});
+
+it('waits for a long command that is half applied', async () => {
+  const { scenario, create, write, startSearch, holdSteps, audit } = await open({
+    options: TINY_LIMITS,
+  });
+  await write([`HSET ${FIRST} tags red ${extraFields('old')}`]);
+  await create();
+  let applied = 0;
+  const secondChunk = holdSteps(({ name }) => name === 'apply' && ++applied > 1);
+  send(scenario, 1, [`HSET ${FIRST} ${extraFields('new')}`]);
+  await secondChunk.reached();
+  const result = startSearch('red');
+  await scenario.advance(SETTLE_MS);
+  secondChunk.release();
+  expect(await result()).toEqual([FIRST]);
+  await audit();
+});
+
+describe('expiry', () => {
+  it('hides a key and a field before they are purged', async () => {
+    const { scenario, create, write, search, audit } = await open();
+    await write([`HSET ${FIRST} tags red`, `HSET ${SECOND} tags red n 1`]);
+    await create();
+    // A purge deletes keys through the same log, so the query must be the first to notice.
+    for (const expire of [`PEXPIRE ${FIRST} 300`, `HPEXPIRE ${SECOND} 300 FIELDS 1 tags`]) {
+      const before = await search('red');
+      await write([expire]);
+      await scenario.advance(301);
+      expect(await search('red')).toEqual(before.slice(1));
+    }
+    await audit();
+  });
+});
+
+describe.for(['split', 'merge', 'snapshot', 'restart'] as const)('a %s', (event) => {
+  async function openWithOrders() {
+    const context = await open({ indexLimits: { stepDocuments: 2 } });
+    await context.write(MANY.map((key) => `HSET ${key} tags red`));
+    return context;
+  }
+
+  /** Returns the function that completes the event. */
+  async function prepare(scenario: Scenario): Promise<() => Promise<void>> {
+    if (event === 'snapshot') {
+      scenario.kill(3);
+      await outrunNode3(scenario);
+      return () => catchUpNode3(scenario);
+    }
+    if (event !== 'restart') return () => RESHARDINGS[event](scenario);
+    return async () => {
+      for (const id of [1, 2, 3]) scenario.cutPower(id);
+      await scenario.start(1, 2, 3);
+    };
+  }
+
+  const setLatency = ({ cluster }: Scenario, ms: number): void => {
+    for (const { disk } of cluster.nodes)
+      Object.assign(disk.faults, { minLatencyMs: ms, maxLatencyMs: 2 * ms });
+  };
+
+  it('starts no backfill, and loses no marker', async () => {
+    const { scenario, create, write, search, holdRowRead, audit } = await openWithOrders();
+    await create();
+    const happen = await prepare(scenario);
+    const claim = holdRowRead();
+    await write(MANY.map((key) => `HSET ${key} tags blue`));
+    await claim.reached();
+    await happen();
+    claim.release();
+    await scenario.converge();
+    await scenario.makeLeader(
+      3,
+      scenario
+        .node(3)
+        .states()
+        .map(({ descriptor }) => descriptor.shard),
+    );
+    expect(await search('blue', 3)).toEqual(MANY);
+    await audit();
+  });
+
+  it('lets a backfill continue, which gives no partial answer', async () => {
+    const { scenario, catalog, write, search, startSearch, awaitReady, audit } =
+      await openWithOrders();
+    const happen = await prepare(scenario);
+    setLatency(scenario, 10);
+    await write([CREATE]);
+    const early = startSearch('red');
+    await scenario.advance(SETTLE_MS);
+    await write([`DEL ${MANY.join(' ')}`, ...MANY.map((key) => `HSET ${key} tags red n 1`)]);
+    await happen();
+    const [, ...shards] = scenario.node(1).states();
+    const stats = shards.map(({ descriptor }) =>
+      scenario.node(1).indexes!.stats(descriptor, catalog()[0]!.id),
+    );
+    expect(stats.some(({ readyBuckets, buckets }) => readyBuckets < buckets)).toBe(true);
+    setLatency(scenario, 0.1);
+    await awaitReady();
+    if (event !== 'restart')
+      expect([MANY, expect.stringMatching(/^-TRYAGAIN/)]).toContainEqual(await early());
+    await scenario.converge();
+    expect(await search('red')).toEqual(MANY);
+    await audit();
+  });
+
+  it('lets a drop finish, and a new index of the same name start afresh', async () => {
+    const { scenario, create, write, search, awaitReady, audit } = await openWithOrders();
+    await create();
+    const happen = await prepare(scenario);
+    setLatency(scenario, 10);
+    await write(['FT.DROPINDEX orders', `DEL ${MANY[0]}`, CREATE]);
+    await happen();
+    setLatency(scenario, 0.1);
+    await awaitReady();
+    await scenario.converge();
+    expect(await search('red')).toEqual(MANY.slice(1));
+    await audit();
+  });
+});
+
+it('does not bring back the rows of keys that FLUSHDB has removed', async () => {
+  const { create, write, search, audit } = await open();
+  await write(MANY.map((key) => `HSET ${key} tags red`));
+  await create();
+  await write(['FLUSHDB', CREATE, `HSET ${MANY[0]} tags blue`, `SET ${MANY[1]} text`]);
+  expect(await search('red')).toEqual([]);
+  expect(await search('blue')).toEqual([MANY[0]]);
+  await audit();
+});
+
+it('counts documents exactly while some are pending', async () => {
+  const { scenario, create, write, holdRowRead, audit } = await open();
+  await write([`HSET ${FIRST} n 1`, `HSET ${SECOND} n 2`]);
+  await create();
+  const claim = holdRowRead();
+  await write([`HSET ${FIRST} n 3`]);
+  await claim.reached();
+  await write([`DEL ${SECOND}`, `HSET ${REMOTE} n 4`, `HSET ${REMOTE}2 bad unknown`]);
+  const [info] = await call(scenario, 1, ['FT.INFO orders']);
+  expect(infoNumber(info!, 'num_docs')).toBe(2);
+  claim.release();
+  await audit();
+});
+
+describe('the catalog', () => {
+  it('is checked by a query from a node that has cached an older index of that name', async () => {
+    const { create, write, search, audit } = await open();
+    await write([`HSET ${FIRST} tags red`, `HSET ${SECOND} tags red`]);
+    await create();
+    expect(await search('red', 2)).toEqual([FIRST, SECOND]);
+    const narrower = createCommand('orders', { on: 'HASH', prefixes: [SECOND] });
+    await write(['FT.DROPINDEX orders', narrower.join(' ')], 3);
+    expect(await search('red', 2)).toEqual([SECOND]);
+    await audit();
+  });
+
+  it('does not make a node drop an index that is newer than its read', async () => {
+    const { scenario, write, awaitReady, audit } = await open();
+    await write(MANY.map((key) => `HSET ${key} tags red`));
+    const { fetch } = CatalogCache.prototype;
+    const spy = vi.spyOn(CatalogCache.prototype, 'fetch');
+    onTestFinished(() => spy.mockRestore());
+    let deliver: (() => void) | undefined;
+    spy.mockImplementationOnce(async function (this: CatalogCache, request) {
+      const version = await fetch.call(this, request);
+      return new Promise((resolve) => {
+        deliver = () => resolve(version);
+      });
+    });
+    scenario.node(3).indexes!.onUnknownIndex!();
+    await scenario.until('node 3 has read the empty catalog', () => deliver !== undefined);
+    scenario.isolate(3);
+    // The leader keeps its log for a follower until it considers that node dead.
+    await scenario.advance(5_000);
+    await write([CREATE]);
+    await outrunNode3(scenario);
+    scenario.reconnect(3);
+    await awaitReady();
+    await scenario.advance(SETTLE_MS);
+    deliver!();
+    await scenario.advance(SETTLE_MS);
+    await audit();
+  });
+
+  it('keeps the documents of a new index when a drop with DD is retried', async () => {
+    const { scenario, create, write, search, audit } = await open();
+    await write([`HSET ${FIRST} tags red`]);
+    await create();
+    const [drop, requestId] = [command('ft.dropindex', 'orders', 'DD'), scenario.nextRequestId()];
+    expect(
+      await scenario.awaitReply(scenario.send(drop, scenario.node(1), requestId)),
+    ).toBeTruthy();
+    await write([`HSET ${SECOND} tags red`]);
+    await create();
+    expect(
+      await scenario.awaitReply(scenario.send(drop, scenario.node(2), requestId)),
+    ).toBeTruthy();
+    expect(await search('red')).toEqual([SECOND]);
+    await audit();
+  });
+});

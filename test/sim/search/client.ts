@@ -1,0 +1,76 @@
+/** A Redis client for the search workload and scenarios. It reports every query to `Searches`. */
+
+import type { ReadMode } from '../../../src/api/request.js';
+import { type Argument, encodeCommand } from '../../redis/support/encode-command.js';
+import { type Plain, plain } from '../../redis/support/resp-client.js';
+import type { Cluster } from '../cluster.js';
+import type { Searches } from '../invariants/searches.js';
+import { openRedisPort } from '../node/redis-port.js';
+import type { SimNode } from '../node/sim-node.js';
+import type { Search } from './model.js';
+
+export type Command = readonly Argument[];
+
+/** Longer than a request's deadline. */
+const TIMEOUT_MS = 12_000;
+const POLL_MS = 200;
+
+export class SearchClient {
+  readonly #cluster: Cluster;
+  readonly #searches: Searches;
+
+  constructor(cluster: Cluster, searches: Searches) {
+    this.#cluster = cluster;
+    this.#searches = searches;
+  }
+
+  /**
+   * Sends a pipeline over a new connection.
+   *
+   * @param read - Replaces the read mode, since Redis clients cannot ask for a follower read.
+   * @returns The replies, or null if the node is down, dies or does not answer in time.
+   */
+  send(node: SimNode, commands: readonly Command[], read?: ReadMode): Promise<Plain[] | null> {
+    const { timeline } = this.#cluster;
+    const { process, resp } = node.running ?? {};
+    if (!node.serving || !process || !resp) return Promise.resolve(null);
+    const router: typeof resp.router =
+      read === undefined
+        ? resp.router
+        : { execute: (routed, done) => resp.router.execute({ ...routed, read }, done) };
+    return new Promise((resolve) => {
+      const replies: Plain[] = [];
+      const deadline = timeline.now + TIMEOUT_MS;
+      const poll = (): void => {
+        if (replies.length === commands.length) return;
+        if (!process.alive || timeline.now > deadline) resolve(null);
+        else timeline.after(POLL_MS, null, 'search client', poll);
+      };
+      const connection = openRedisPort({ ...resp, router })(
+        (reply) => {
+          if (!process.alive || replies.push(plain(reply)) < commands.length) return;
+          process.defer(() => connection.onClose());
+          timeline.after(0, null, 'search client', () => resolve(replies));
+        },
+        (written) => process.defer(written),
+      );
+      const bytes = Buffer.concat(commands.map(encodeCommand));
+      process.schedule(0, 'request', () => connection.onData(bytes));
+      poll();
+    });
+  }
+
+  /** Runs FT.SEARCH, or FT.INFO if `search` is null. Returns undefined if there is no reply. */
+  async query(
+    node: SimNode,
+    name: string,
+    search: Search | null,
+    read?: ReadMode,
+  ): Promise<Plain | undefined> {
+    const onReply = this.#searches.begin(name, search);
+    const command = search === null ? ['FT.INFO', name] : ['FT.SEARCH', name, ...search.args];
+    const [reply] = (await this.send(node, [command], read)) ?? [];
+    if (reply !== undefined) this.#cluster.guard(() => onReply(reply));
+    return reply;
+  }
+}

@@ -1,0 +1,260 @@
+/**
+ * The indexes and queries of the search workload, and what a full scan answers. Nothing here uses the
+ * parser, analyzer or matcher of `src/kv/search`. The vocabulary is small enough for each field type
+ * to be evaluated in a line: words have no stems, places lie on the equator, and vectors are integers.
+ */
+
+import type { ByteKey } from '../../../src/common/bytes.js';
+import { HASH, JSON_DOCUMENT } from '../../../src/kv/handler/txn.js';
+import { decodeMember, EXPIRY_INDEX_FROM } from '../../../src/kv/types/element-names.js';
+import { decodeField } from '../../../src/kv/types/hash.js';
+import type { BackupKey } from '../../../src/rpc/codec/backup-chunk.js';
+import type { Argument } from '../../redis/support/encode-command.js';
+import { toText } from '../workload/operation.js';
+import type { Rng } from '../world/rng.js';
+
+export const TAGS = ['red', 'green', 'blue', 'gray'];
+export const WORDS = ['fox', 'fog', 'owl', 'elk', 'yak'];
+/** Numbers, longitudes and the elements of vectors are integers below this. */
+export const VALUES = 8;
+/** One degree of longitude on the equator, roughly. */
+const DEGREE_KM = 111;
+/** More than the number of keys. */
+const ALL = 1000;
+
+/** All indexes have the same fields, and differ only in the keys that they cover. */
+export interface Index {
+  readonly on: 'HASH' | 'JSON';
+  readonly prefixes: readonly string[];
+}
+
+const FIELDS = {
+  tags: 'TAG',
+  n: 'NUMERIC',
+  /** A document with this field fails to index, because the value is never a number. */
+  bad: 'NUMERIC',
+  text: 'TEXT',
+  place: 'GEO',
+  vector: 'VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2',
+};
+
+export function createCommand(name: string, { on, prefixes }: Index): string[] {
+  const fields = Object.entries(FIELDS).flatMap(([field, type]) => [
+    ...(on === 'JSON' ? [field === 'tags' ? '$.tags[*]' : `$.${field}`, 'AS'] : []),
+    field,
+    ...type.split(' '),
+  ]);
+  const covered = ['ON', on, 'PREFIX', `${prefixes.length}`, ...prefixes];
+  return ['FT.CREATE', name, ...covered, 'SCHEMA', ...fields];
+}
+
+/** The inverse of `createCommand`, given the arguments after the name. */
+export function indexOf(args: readonly Uint8Array[]): Index {
+  const [, on, , count, ...rest] = args.map(toText);
+  return { on: on as Index['on'], prefixes: rest.slice(0, Number(count)) };
+}
+
+export const encodeVector = (vector: readonly number[]): Buffer =>
+  Buffer.from(new Float32Array(vector).buffer);
+
+export interface Document {
+  readonly tags?: readonly string[] | undefined;
+  readonly n?: number | undefined;
+  readonly bad?: string | undefined;
+  readonly text?: string | undefined;
+  readonly place?: string | undefined;
+  readonly vector?: readonly number[] | undefined;
+  /** The whole value, as `contentOf` gives it for a hit. */
+  readonly content: string;
+}
+
+/** A canonical form of a hit's names and values. Omits what a search adds to the document. */
+export function contentOf({ on }: Index, fields: readonly string[]): string {
+  const values = new Map<string, string>();
+  for (let i = 0; i < fields.length; i += 2) values.set(fields[i]!, fields[i + 1]!);
+  if (on === 'JSON') return values.get('$') ?? '';
+  values.delete('__vector_score');
+  return JSON.stringify([...values].sort());
+}
+
+/**
+ * Returns null if the index does not cover the key, or the key has expired.
+ *
+ * @param time - Cluster time. Use 0 to include what has expired.
+ */
+export function documentOf(index: Index, value: BackupKey | null, time: number): Document | null {
+  if (value?.type !== (index.on === 'HASH' ? HASH : JSON_DOCUMENT)) return null;
+  if (!index.prefixes.some((prefix) => value.key.startsWith(prefix))) return null;
+  if ((value.expiresAt ?? Infinity) <= time) return null;
+  if (index.on === 'JSON') {
+    const content = toText(value.elements[0]!.value);
+    return { ...JSON.parse(content), content };
+  }
+  const live = hashFields(value).filter(({ expiresAt }) => (expiresAt ?? Infinity) > time);
+  if (live.length === 0) return null;
+  const pairs = live.map((field) => [field.name, toText(field.value)] as const);
+  const { tags, n, bad, text, place, vector } = Object.fromEntries(pairs);
+  const floats = Buffer.from(vector ?? '', 'latin1');
+  return {
+    tags: tags?.split(','),
+    n: n === undefined ? undefined : Number(n),
+    bad,
+    text,
+    place,
+    vector: vector === undefined ? undefined : [floats.readFloatLE(0), floats.readFloatLE(4)],
+    content: contentOf(index, pairs.flat()),
+  };
+}
+
+const hashFields = ({ elements }: BackupKey) =>
+  elements
+    .filter(({ name }) => name < EXPIRY_INDEX_FROM)
+    .map(({ name, value }) => ({ name: toText(decodeMember(name)), ...decodeField(value) }));
+
+/** The times at which the key or one of its fields expires. */
+export function expiriesOf(value: BackupKey | null): number[] {
+  const expiring = value === null ? [] : [value, ...(value.type === HASH ? hashFields(value) : [])];
+  return expiring.flatMap(({ expiresAt }) => expiresAt ?? []);
+}
+
+export interface Filter {
+  readonly text: string;
+  matches(document: Document): boolean;
+}
+
+export interface Search {
+  /** The arguments of FT.SEARCH after the name. */
+  readonly args: readonly Argument[];
+  readonly filter: Filter;
+  /** Hits are in ascending order of this. Null if they are ordered by score, which is not modeled. */
+  readonly rank: ((document: Document) => number) | null;
+  /** The `k` of KNN, or Infinity. */
+  readonly k: number;
+  readonly offset: number;
+  readonly limit: number;
+  readonly hasContent: boolean;
+}
+
+export const EVERYTHING: Filter = { text: '*', matches: () => true };
+
+export const hasTag = (...tags: readonly string[]): Filter => ({
+  text: `@tags:{${tags.join('|')}}`,
+  matches: (document) => tags.some((tag) => document.tags?.includes(tag)),
+});
+
+/** Asks for all matches, with their content. */
+export const searchAll = (filter = EVERYTHING): Search => ({
+  args: [filter.text, 'LIMIT', 0, ALL, 'DIALECT', 2],
+  filter,
+  rank: null,
+  k: Infinity,
+  offset: 0,
+  limit: ALL,
+  hasContent: true,
+});
+
+export const isMatch = ({ filter, k }: Search, document: Document | null): document is Document =>
+  document !== null &&
+  document.bad === undefined &&
+  (k === Infinity || document.vector !== undefined) &&
+  filter.matches(document);
+
+function randomFilter(rng: Rng, depth: number): Filter {
+  const [low, width] = [rng.below(VALUES), rng.below(VALUES / 2)];
+  const [word, next] = [rng.pick(WORDS), rng.pick(WORDS)];
+  const containing = (text: string, part: string): Filter => ({
+    text: `@text:${text}`,
+    matches: (document) => ` ${document.text ?? ''}`.includes(` ${part}`),
+  });
+  const combine = (operator: string, method: 'every' | 'some'): Filter => {
+    const parts = [randomFilter(rng, depth - 1), randomFilter(rng, depth - 1)];
+    return {
+      text: `(${parts.map(({ text }) => `(${text})`).join(operator)})`,
+      matches: (document) => parts[method]((part) => part.matches(document)),
+    };
+  };
+  const leaves: (() => Filter)[] = [
+    () => hasTag(rng.pick(TAGS)),
+    () => hasTag(rng.pick(TAGS), rng.pick(TAGS)),
+    () => ({
+      text: `@n:[${low} ${low + width}]`,
+      matches: ({ n }) => n! >= low && n! <= low + width,
+    }),
+    () => ({ text: `@n:[(${low} +inf]`, matches: ({ n }) => n! > low }),
+    () =>
+      rng.pick([
+        containing(word, word),
+        containing('fo*', 'fo'),
+        containing(`"${word} ${next}"`, `${word} ${next}`),
+      ]),
+    () => ({
+      text: `@place:[${low} 0 ${(width + 0.5) * DEGREE_KM} km]`,
+      matches: ({ place }) => Math.abs(Number(place?.split(',')[0]) - low) <= width,
+    }),
+  ];
+  if (depth === 0 || rng.below(2) === 0) return rng.pick(leaves)();
+  if (rng.below(3) > 0) return rng.below(2) === 0 ? combine(' ', 'every') : combine('|', 'some');
+  const child = randomFilter(rng, depth - 1);
+  return { text: `-(${child.text})`, matches: (document) => !child.matches(document) };
+}
+
+export function randomSearch(rng: Rng): Search {
+  const filter = rng.below(4) === 0 ? EVERYTHING : randomFilter(rng, 2);
+  const all = searchAll(filter);
+  switch (rng.below(8)) {
+    case 0:
+      return { ...all, args: [...all.args, 'NOCONTENT'], hasContent: false };
+    case 1:
+    case 2: {
+      const [offset, limit, sign] = [rng.below(3), rng.below(5), rng.pick([1, -1])];
+      const order = ['SORTBY', 'n', sign > 0 ? 'ASC' : 'DESC'];
+      // Redis refuses an offset with a limit of 0.
+      const page = { offset: limit === 0 ? 0 : offset, limit };
+      const args = [filter.text, ...order, 'LIMIT', page.offset, limit, 'DIALECT', 2];
+      return { ...all, ...page, args, rank: ({ n }) => (n === undefined ? Infinity : sign * n) };
+    }
+    case 3: {
+      const [k, x, y] = [1 + rng.below(4), rng.below(VALUES), rng.below(VALUES)];
+      const text = `${filter === EVERYTHING ? '*' : `(${filter.text})`}=>[KNN ${k} @vector $v]`;
+      const args = [text, 'PARAMS', 2, 'v', encodeVector([x, y]), ...all.args.slice(1)];
+      const rank = ({ vector }: Document) => (vector![0]! - x) ** 2 + (vector![1]! - y) ** 2;
+      return { ...all, args, k, rank };
+    }
+    default:
+      return all;
+  }
+}
+
+export interface Answer {
+  readonly total: number;
+  readonly hits: readonly { readonly key: ByteKey; readonly content: string }[];
+}
+
+/**
+ * Compares one shard's answer with a full scan. Hits of equal rank may be in any order.
+ *
+ * @param matches - The documents that satisfy `isMatch`.
+ * @returns The first difference, or null.
+ */
+export function shardAnswerProblem(
+  search: Search,
+  matches: ReadonlyMap<ByteKey, Document>,
+  { total, hits }: Answer,
+): string | null {
+  const keys = new Set(hits.map(({ key }) => key));
+  if (keys.size < hits.length) return 'a key is returned twice';
+  for (const { key, content } of hits) {
+    const expected = matches.get(key)?.content;
+    if (expected === undefined) return `${key} does not match: ${content}`;
+    if (search.hasContent && content !== expected) return `${key} is ${expected}, not ${content}`;
+  }
+  const missing = [...matches.keys()].filter((key) => !keys.has(key));
+  const count = Math.min(matches.size, search.k);
+  if (total !== count) return `the total is ${total} instead of ${count}, without ${missing}`;
+  if (hits.length < Math.min(count, search.offset + search.limit)) return `it lacks ${missing}`;
+  const { rank } = search;
+  if (rank === null) return null;
+  const worst = Math.max(...hits.map(({ key }) => rank(matches.get(key)!)));
+  const better = missing.find((key) => rank(matches.get(key)!) < worst);
+  return better === undefined ? null : `it lacks ${better}, which outranks a hit`;
+}
