@@ -37,6 +37,7 @@ export type {
   ClusterStatus,
   Finding,
   HotKey,
+  IndexStatus,
   LongCommandList,
   LongCommandStatus,
   MemberStatus,

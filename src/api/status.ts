@@ -196,6 +196,8 @@ export const FINDING_SEVERITY = {
   'replacement-missing': 'warning',
   'peer-unreachable': 'warning',
   'replica-quarantined': 'warning',
+  'index-repaired': 'warning',
+  'index-paused': 'warning',
   'replica-catching-up': 'warning',
   'under-replicated': 'warning',
   'import-behind': 'warning',
@@ -268,6 +270,31 @@ export interface ArchiveStatus {
   readonly damage?: string;
 }
 
+/** A secondary index. Its figures count one replica of each shard. */
+export interface IndexStatus {
+  /** Changes if the index is dropped and created again. */
+  readonly id: number;
+  /** If the name is not printable UTF-8 or has a backslash, all but plain ASCII appears as `\xNN`. */
+  readonly name: string;
+  /**
+   * `ready`: every shard has a replica that has finished its backfill. `unknown`: no replica of some
+   * shard has reported on the index, so the figures leave out that shard.
+   */
+  readonly state: 'ready' | 'filling' | 'unknown';
+  /** Progress of the backfill, from 0 to 1. */
+  readonly progress: number;
+  /** The nodes with a replica that is still filling. A `ready` index can have some. */
+  readonly fillingNodes: readonly number[];
+  /** Lags behind writes, usually by a second. FT.INFO gives the exact number. */
+  readonly documents: number;
+  /** Documents that could not be indexed, and that no query finds. */
+  readonly failures: number;
+  /** Size before compression. */
+  readonly bytes: number;
+  /** Changed keys that are waiting to be indexed. Queries already see these changes. */
+  readonly pendingKeys: number;
+}
+
 /** Status of the cluster and all its nodes and shards. */
 export interface ClusterStatus {
   readonly cluster: {
@@ -295,6 +322,8 @@ export interface ClusterStatus {
   readonly meta: ShardStatus;
   readonly nodes: readonly NodeStatus[];
   readonly shards: readonly ShardStatus[];
+  /** The indexes that the caller may list, sorted by name. Absent if there are none. */
+  readonly indexes?: readonly IndexStatus[];
   /** The most severe first. Absent if there are none. */
   readonly findings?: readonly Finding[];
 }

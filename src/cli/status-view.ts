@@ -6,6 +6,7 @@ import type {
   ClusterStatus,
   Finding,
   HotKey,
+  IndexStatus,
   NodeStatus,
   ShardStatus,
 } from '../api/status.js';
@@ -210,6 +211,23 @@ export function shardsTable(shards: readonly ShardStatus[], { wide }: TableOptio
   });
 }
 
+function indexLines(indexes: readonly IndexStatus[]): string[] {
+  if (indexes.length === 0) return [];
+  return [
+    '',
+    tableOf(indexes, {
+      INDEX: ({ name }) => name,
+      STATE: ({ state, progress }) =>
+        state === 'filling' ? `filling ${Math.floor(100 * progress)}%` : state,
+      DOCUMENTS: ({ documents }) => documents,
+      FAILURES: ({ failures }) => failures,
+      PENDING: ({ pendingKeys }) => pendingKeys,
+      SIZE: ({ bytes }) => formatSize(bytes),
+      'FILLING ON': ({ fillingNodes }) => fillingNodes.join(' ') || null,
+    }),
+  ];
+}
+
 const hotKeyName = (hot: HotKey): string =>
   'key' in hot ? oneLine(hot.key) : `base64 ${hot.keyBase64}`;
 
@@ -318,6 +336,7 @@ export function statusTable(status: ClusterStatus, options: TableOptions = {}): 
     ...memoryLines(status.nodes),
     '',
     shardsTable([status.meta, ...status.shards], options),
+    ...indexLines(status.indexes ?? []),
     ...(status.findings ?? []).flatMap(findingLines),
   ].join('\n');
 }

@@ -153,6 +153,7 @@ export async function startApiServers(
       admin: services.admin,
       longCommands: services.longCommands,
       wal: local.storage.log,
+      indexes: local.storage.state.indexes,
       storeStats: () => local.storage.state.stats(),
       availableBytes,
     },

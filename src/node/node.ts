@@ -33,6 +33,7 @@ import { CatalogCache, clusterVersionOf } from '../cluster/search/catalog-cache.
 import { CatalogFollower } from '../cluster/search/catalog-follower.js';
 import { SearchRouter } from '../cluster/search/search-router.js';
 import { ClusterSettings } from '../cluster/settings.js';
+import { indexReporter } from '../cluster/status/indexes.js';
 import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
 import { defineLockCheck } from '../cluster/txn/long/lock-memory.js';
 import { LongCommandService } from '../cluster/txn/long/long-command-service.js';
@@ -373,6 +374,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     restore,
     diagnostics,
     settings,
+    indexes: storage.state.indexes.definitions,
     longCommands: new LongCommandService(cluster, messenger, longCommands),
   });
   const readiness = new Readiness(cluster, auth, admin, isBootstrapping);
@@ -521,7 +523,8 @@ function localReport(
   const rates = new Rates(clock);
   const started = clock.monotonic();
   const { tornTail } = storage.log.restored;
-  const { tables } = storage.state;
+  const { tables, indexes } = storage.state;
+  const indexReport = indexReporter(clock, raftStore, indexes);
   return () => ({
     node: {
       id: self,
@@ -540,6 +543,7 @@ function localReport(
       ...(faults === undefined ? {} : { faults: faults.faults }),
     },
     groups: groupReports(raftStore, rates),
+    indexes: indexReport(),
     load: load(),
     availableBytes: diskSpace.availableBytes(),
     logFillPerSecond: raftStore.catchUp.logFillPerSecond(),

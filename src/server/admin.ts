@@ -20,6 +20,8 @@ import type { ClusterSettings } from '../cluster/settings.js';
 import type { LongCommandService } from '../cluster/txn/long/long-command-service.js';
 import { run, SCAN_ALL } from '../kv/access/access.js';
 import { REDIS } from '../kv/access/categories.js';
+import { indexAccesses } from '../kv/commands/search.js';
+import type { IndexDefinition, IndexId } from '../storage/store/index/types.js';
 import type { Caller } from './auth/caller.js';
 
 export type JobsAdmin = Pick<JobService, keyof JobService>;
@@ -39,6 +41,8 @@ export interface RedisDiagnostics {
 /** Administrative operations; each rejects with an RkvError. */
 export interface Admin {
   status(timeoutMs: number): Promise<ClusterStatus>;
+  /** The secondary indexes that this node knows of. They can lag behind the catalog by a second. */
+  readonly indexes: ReadonlyMap<IndexId, IndexDefinition>;
   topology(): Topology;
   /** Calls `onChange` immediately and on every change. Returns an unsubscribe function. */
   watchTopology(onChange: (topology: Topology) => void): () => void;
@@ -71,15 +75,31 @@ export interface Admin {
 const withoutHotKeys = ({ hottest: _hottest, ...shard }: ShardStatus): ShardStatus => shard;
 const withoutKeyName = ({ hotKey: _hotKey, ...finding }: Finding): Finding => finding;
 
-/** Removes key names from a status, unless the caller may read every key. */
-export const visibleStatus = (caller: Caller, status: ClusterStatus): ClusterStatus =>
-  caller.check([run(REDIS.scan), SCAN_ALL]) === null
-    ? status
-    : {
-        ...status,
-        shards: status.shards.map(withoutHotKeys),
-        ...(status.findings && { findings: status.findings.map(withoutKeyName) }),
-      };
+const withoutKeyNames = (status: ClusterStatus): ClusterStatus => ({
+  ...status,
+  shards: status.shards.map(withoutHotKeys),
+  ...(status.findings && { findings: status.findings.map(withoutKeyName) }),
+});
+
+/** Whether FT._LIST would show this index to the caller. */
+export const mayListIndex = (caller: Caller, { prefixes }: IndexDefinition): boolean =>
+  caller.check([run(REDIS.listIndexes), ...indexAccesses(prefixes, 'read')]) === null;
+
+/** Removes the indexes that the caller may not list, and key names unless it may read every key. */
+export function visibleStatus(
+  caller: Caller,
+  { indexes = [], ...status }: ClusterStatus,
+  admin: Pick<Admin, 'indexes'>,
+): ClusterStatus {
+  const visible = indexes.filter(({ id }) => {
+    const definition = admin.indexes.get(id);
+    return definition !== undefined && mayListIndex(caller, definition);
+  });
+  return {
+    ...(caller.check([run(REDIS.scan), SCAN_ALL]) === null ? status : withoutKeyNames(status)),
+    ...(visible.length > 0 && { indexes: visible }),
+  };
+}
 
 /** The user whose long commands the caller may see and kill. Null for an admin, who may see all. */
 export const commandOwner = (caller: Caller): string | null =>

@@ -59,6 +59,7 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     cluster = await sandbox.up(['--shards', '2']);
     redis = new Redis(`redis://${cluster.nodes[0]!.addresses.redis}`);
     client = await connect({ endpoints: [cluster.nodes[0]!.addresses.grpc!] });
+    await redis.call('FT.CREATE', 'orders', 'PREFIX', 1, 'order:', 'SCHEMA', 'total', 'NUMERIC');
     basePort = await reserveBasePort();
     const config = readConfig('prometheus.yaml');
     config.global = { scrape_interval: '1s', evaluation_interval: '1s' };
@@ -162,6 +163,15 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
         template.replaceAll('$job', 'rkv').replaceAll('$__rate_interval', '1m'),
       ).not.toEqual([]);
     }
+  });
+
+  it('reports an index until it is dropped', async () => {
+    await redis.hset('order:1', 'total', 5);
+    await redis.hset('order:2', 'total', 'five');
+    for (const name of ['rkv_index_documents', 'rkv_index_failed_documents'])
+      await eventually(`sum(max by (shard) (${name}{index="orders"}))`).toEqual([1]);
+    await redis.call('FT.DROPINDEX', 'orders');
+    await expect.poll(scrapeAll, WAIT).not.toContain('index="');
   });
 
   it('reports measured values in INFO, which can be reset independently', async () => {

@@ -29,6 +29,7 @@ const CERTIFICATE_NOTICE_MS = 14 * 24 * 3_600_000;
 export const failureFindings = (observed: Observations): Finding[] => [
   ...leaderlessGroups(observed),
   ...unhealthyReplicas(observed),
+  ...indexProblems(observed),
   ...observed.status.nodes.flatMap((node) =>
     [
       ...reachability(node, observed),
@@ -113,6 +114,25 @@ function unhealthyReplicas(observed: Observations): Finding[] {
       kind: 'replica-catching-up',
       summary: `${subject(behind.nodes, 'is', 'are')} catching up on ${behind.groups}.`,
       remedy: 'Run `rkv health --wait 5m` before you stop another node.',
+    }),
+  ];
+}
+
+/** Names no index, because every user sees the findings. */
+function indexProblems({ status, reports }: Observations): Finding[] {
+  const repaired = status.nodes.filter(({ id }) => reports.get(id)?.indexes?.hasRecentRepair);
+  const paused = status.nodes.filter(({ id }) => reports.get(id)?.indexes?.isBackfillPaused);
+  return [
+    ...aboutNodes(repaired, {
+      kind: 'index-repaired',
+      summary: `${subject(repaired, 'has', 'have')} recently found damage in an index.`,
+      remedy:
+        "The index is rebuilt from the keys. Check the node's disk and memory. If several nodes are affected, report a bug.",
+    }),
+    ...aboutNodes(paused, {
+      kind: 'index-paused',
+      summary: `${subject(paused, 'has', 'have')} too little disk space to finish filling an index.`,
+      remedy: 'Grow the volume, delete keys, or drop an index. Filling resumes by itself.',
     }),
   ];
 }

@@ -11,7 +11,7 @@ export interface Observations {
   /** By node ID, for the nodes that responded. */
   readonly reports: ReadonlyMap<
     number,
-    Pick<NodeReport, 'groups' | 'load' | 'tables' | 'storeDamage' | 'conditions'>
+    Pick<NodeReport, 'groups' | 'load' | 'tables' | 'storeDamage' | 'conditions' | 'indexes'>
   >;
   readonly options: Options;
   /** Unix time in milliseconds. */

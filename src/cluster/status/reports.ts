@@ -33,6 +33,7 @@ import {
 } from '../metadata/cluster-metadata.js';
 import { nextFreeNodeId } from '../metadata/nodes.js';
 import type { CommandSpans } from '../router/span-sampler.js';
+import type { NodeIndexReport } from './indexes.js';
 
 export interface ProgressReport {
   readonly replica: number;
@@ -134,6 +135,8 @@ export interface NodeReport {
   readonly conditions: NodeConditions;
   /** Set while the node waits to rebuild its store. */
   readonly storeDamage?: StoreDamageReport | undefined;
+  /** Absent if the node has no secondary index, or runs release 1.0. */
+  readonly indexes?: NodeIndexReport | undefined;
   /** Whether the disk is failing a read, even if not yet for long. */
   readonly hasFailingRead?: boolean;
   /** Remaining disk capacity, or null for the memory engine. */

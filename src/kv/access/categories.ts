@@ -59,6 +59,7 @@ export const REDIS = {
   del: command('del', 'keyspace write slow'),
   exists: command('exists', 'keyspace read fast'),
   scan: command('scan', 'keyspace read slow'),
+  listIndexes: command('ft._list', 'read slow search'),
   xclaim: command('xclaim', 'write stream fast'),
   multi: command('multi', 'fast transaction'),
   exec: command('exec', 'slow transaction'),

@@ -16,6 +16,7 @@ import { executeCommand, type Router } from '../../cluster/router/types.js';
 import { archiveStatus } from '../../cluster/status/backup-findings.js';
 import { collectReports } from '../../cluster/status/collect-reports.js';
 import { diagnose } from '../../cluster/status/findings.js';
+import { indexStatuses } from '../../cluster/status/indexes.js';
 import { clusterStatus } from '../../cluster/status/reports.js';
 import { must } from '../../common/assert.js';
 import { sleep } from '../../common/clock.js';
@@ -37,7 +38,7 @@ export function createAdmin(
   balancer: Balancer,
   services: Pick<
     Admin,
-    'archive' | 'backup' | 'restore' | 'longCommands' | 'diagnostics' | 'settings'
+    'archive' | 'backup' | 'restore' | 'longCommands' | 'diagnostics' | 'settings' | 'indexes'
   >,
 ): Admin {
   const watchers = new Set<(topology: Topology) => void>();
@@ -59,7 +60,7 @@ export function createAdmin(
   cluster.raftStore.heartbeats.onClockTrusted(onChange);
 
   return {
-    status: (timeoutMs) => diagnosedStatus(cluster, timeoutMs),
+    status: (timeoutMs) => diagnosedStatus(cluster, services.indexes, timeoutMs),
     topology,
     watchTopology(watcher) {
       watchers.add(watcher);
@@ -88,14 +89,23 @@ export function createAdmin(
   };
 }
 
-async function diagnosedStatus(cluster: ClusterContext, timeoutMs: number): Promise<ClusterStatus> {
+async function diagnosedStatus(
+  cluster: ClusterContext,
+  definitions: Admin['indexes'],
+  timeoutMs: number,
+): Promise<ClusterStatus> {
   const reports = await collectReports(cluster, timeoutMs * PEER_TIMEOUT_FRACTION);
   const { options, meta, raftStore } = cluster;
   const metadata = { ...meta.metadata, clusterVersion: meta.clusterVersion };
   const now = raftStore.clusterClock.now() + raftStore.clusterClock.wallOffsetMs;
   const archive = archiveStatus(metadata, now);
   const reported = clusterStatus(cluster.clusterId, metadata, reports);
-  const status = { ...reported, cluster: { ...reported.cluster, ...(archive && { archive }) } };
+  const indexes = indexStatuses(definitions.values(), metadata.shards, reports);
+  const status = {
+    ...reported,
+    cluster: { ...reported.cluster, ...(archive && { archive }) },
+    ...(indexes.length > 0 && { indexes }),
+  };
   const findings = diagnose({
     status,
     metadata,

@@ -43,7 +43,8 @@ function unaryHandlers(
 ): { [Name in keyof Methods]: Handler<Methods[Name]> } {
   const { settings, longCommands, diagnostics, jobs, archive, backup, restore } = admin;
   return {
-    status: async (_, timeoutMs, caller) => visibleStatus(caller, await admin.status(timeoutMs)),
+    status: async (_, timeoutMs, caller) =>
+      visibleStatus(caller, await admin.status(timeoutMs), admin),
     transferLeader: ({ shard, toNode }, timeoutMs) =>
       admin.transferLeader(shard, toNode, timeoutMs),
     unpinLeader: ({ shard }, timeoutMs) => admin.unpinLeader(shard, timeoutMs),

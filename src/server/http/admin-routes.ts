@@ -77,6 +77,12 @@ const Archive = Type.Object({
   ...fields(Type.Optional(Type.Number()), 'lastPointAt', 'lastPointAgeMs'),
   damage: Type.Optional(Type.String()),
 });
+const Index = Type.Object({
+  ...fields(Type.Integer(), 'id', 'documents', 'failures', 'bytes', 'pendingKeys'),
+  ...fields(Type.String(), 'name', 'state'),
+  progress: Type.Number({ description: 'From 0 to 1.' }),
+  fillingNodes: Type.Array(Type.Integer()),
+});
 const Status = Type.Object({
   cluster: Type.Object({
     ...fields(Type.String(), 'name', 'id', 'health'),
@@ -86,6 +92,7 @@ const Status = Type.Object({
   meta: Shard,
   nodes: Type.Array(Node),
   shards: Type.Array(Shard),
+  indexes: Type.Optional(Type.Array(Index)),
   findings: Type.Optional(Type.Array(Finding)),
 });
 const Job = Type.Object({
@@ -217,13 +224,13 @@ export function addAdminRoutes(app: App, { admin, clock, limits }: HttpServerOpt
 
   app.get('/v1/status', {
     schema: operation('status', 'Get the status of the cluster', Status),
-    handler: async ({ caller, query }) => visibleStatus(caller, await status(query)),
+    handler: async ({ caller, query }) => visibleStatus(caller, await status(query), admin),
   });
 
   app.get('/v1/shards', {
     schema: operation('listShards', 'List the shards', Type.Pick(Status, ['shards'])),
     handler: async ({ caller, query }) => ({
-      shards: visibleStatus(caller, await status(query)).shards,
+      shards: visibleStatus(caller, await status(query), admin).shards,
     }),
   });
 

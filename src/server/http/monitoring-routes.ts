@@ -50,10 +50,10 @@ export function addMonitoringRoutes(app: App, sources: MetricSources): void {
       summary: "Get this node's metrics in the Prometheus text format",
       response: responses({ content: { 'text/plain': { schema: Type.String() } } }),
     },
-    async handler(_request, reply) {
+    async handler({ caller }, reply) {
       await app.scheduler.nextSlice();
       reply.type(Registry.PROMETHEUS_CONTENT_TYPE);
-      return renderMetrics(sources, eventLoopDelay);
+      return renderMetrics(sources, eventLoopDelay, caller);
     },
   });
 }

@@ -7,6 +7,7 @@ import type { ClusterContext } from '../../cluster/context.js';
 import { MAX_FINISHED_JOBS } from '../../cluster/jobs/job-lifecycle.js';
 import { maxPointAgeMs } from '../../cluster/status/backup-findings.js';
 import { hasOnlineRestore, importAppliedUntil } from '../../cluster/status/checkpoints.js';
+import type { IndexReport, LocalIndexes } from '../../cluster/status/indexes.js';
 import { type LongCommands, PHASES } from '../../cluster/txn/long/long-commands.js';
 import { ERRORS } from '../../common/errors.js';
 import {
@@ -35,6 +36,7 @@ export interface MetricSources extends ClusterContext {
   readonly history: MetricsHistory;
   readonly longCommands: LongCommands;
   readonly admin: Pick<Admin, 'status'>;
+  readonly indexes: LocalIndexes;
   readonly wal: Log;
   readonly storeStats: () => StoreStats;
   /** Free disk bytes above the reserve, or null for the memory engine. */
@@ -46,6 +48,8 @@ export interface MetricSources extends ClusterContext {
 export interface Scrape extends MetricSources {
   /** Null on a node that does not export them. */
   readonly findings: readonly Finding[] | null;
+  /** The local copies of indexes, each with the value of its `index` label. */
+  readonly indexCopies: readonly (IndexReport & { readonly label: string })[];
   readonly eventLoopDelay: LatencyHistogram;
   /** Null for a peer that did not respond. */
   readonly roundTripsMs: ReadonlyMap<NodeId, number | null>;
@@ -91,6 +95,12 @@ const perReplica =
     });
 const replicaCounter = perReplica('counter');
 const replicaGauge = perReplica('gauge');
+
+const indexGauge = (help: string, read: (copy: IndexReport) => number) =>
+  gauge(help, {
+    labels: ['index', 'shard'],
+    collect: ({ indexCopies }) => indexCopies.map((copy) => [read(copy), copy.label, copy.shard]),
+  });
 
 function hasFullRestore({ meta }: Scrape): boolean {
   const { restore } = meta.metadata;
@@ -310,6 +320,31 @@ const METRICS_BY_NAME = {
   rkv_shard_halted_index: replicaGauge(
     'The log entry that the replica cannot apply, or 0.',
     ({ group, applyFailure }) => (applyFailure?.shard === group ? applyFailure.index : 0),
+  ),
+
+  rkv_index_documents: indexGauge(
+    "Documents in the replica's copy of a secondary index.",
+    ({ documents }) => documents,
+  ),
+  rkv_index_failed_documents: indexGauge(
+    'Documents that could not be indexed, and that no query finds.',
+    ({ failures }) => failures,
+  ),
+  rkv_index_bytes: indexGauge(
+    "Size of the replica's copy of the index, before compression.",
+    ({ bytes }) => bytes,
+  ),
+  rkv_index_backfill_ratio: indexGauge(
+    "Progress of the replica's backfill, from 0 to 1. The replica answers queries only at 1.",
+    ({ readyBuckets, buckets }) => readyBuckets / buckets,
+  ),
+  rkv_index_pending_keys: indexGauge(
+    'Changed keys that are waiting to be indexed. Each query has to evaluate these directly.',
+    ({ pendingKeys }) => pendingKeys,
+  ),
+  rkv_index_repairs_total: counter(
+    'Parts of indexes, of 64 hash slots each, that this node found damaged and began to rebuild.',
+    ({ indexes }) => indexes.repairs,
   ),
 
   rkv_long_commands: gauge(

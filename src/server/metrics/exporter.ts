@@ -3,10 +3,20 @@
 import { type Metric, Registry } from 'prom-client';
 import type { Finding } from '../../api/status.js';
 import { PEER_TIMEOUT_FRACTION } from '../../cluster/peers/fan-out.js';
+import { displayName, indexReports } from '../../cluster/status/indexes.js';
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import { LATENCY_BOUNDS_MS, type LatencyHistogram } from '../../common/metrics.js';
 import { META_GROUP, type NodeId, nodeId } from '../../shard/ids.js';
-import { METRICS, type MetricDefinition, type MetricSources, type Series } from './definitions.js';
+import type { IndexDefinition } from '../../storage/store/index/types.js';
+import { mayListIndex } from '../admin.js';
+import type { Caller } from '../auth/caller.js';
+import {
+  METRICS,
+  type MetricDefinition,
+  type MetricSources,
+  type Scrape,
+  type Series,
+} from './definitions.js';
 
 const EVENT_LOOP_SAMPLE_MS = 250;
 const PING_TIMEOUT_MS = 500;
@@ -29,13 +39,15 @@ export function sampleEventLoop(clock: Clock, delay: LatencyHistogram): Periodic
 export async function renderMetrics(
   sources: MetricSources,
   eventLoopDelay: LatencyHistogram,
+  caller: Caller,
 ): Promise<string> {
   const { node, meta } = sources;
   const peers = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== node);
   const pings = peers.map(async (peer) => [peer, await roundTripMs(sources, peer)] as const);
   const [roundTrips, findings] = await Promise.all([Promise.all(pings), clusterFindings(sources)]);
   const roundTripsMs = new Map(roundTrips);
-  const scrape = { ...sources, roundTripsMs, findings, eventLoopDelay };
+  const indexCopies = labeledIndexCopies(sources, caller);
+  const scrape = { ...sources, roundTripsMs, findings, eventLoopDelay, indexCopies };
   // A registry per scrape drops the series of shards that have left this node.
   const registry = new Registry();
   for (const definition of METRICS) {
@@ -46,6 +58,21 @@ export async function renderMetrics(
     registry.registerMetric(metric as unknown as Metric);
   }
   return registry.metrics();
+}
+
+/** Labels an index with its ID if the caller may not see its name. */
+function labeledIndexCopies(
+  { raftStore, indexes }: MetricSources,
+  caller: Caller,
+): Scrape['indexCopies'] {
+  const label = (index: IndexDefinition) =>
+    mayListIndex(caller, index) ? displayName(index) : String(index.id);
+  // An index can briefly coexist with the dropped one whose name it took. Series must be distinct.
+  const idsByLabel = new Map([...indexes.definitions].map(([id, index]) => [label(index), id]));
+  const copies = indexReports(raftStore, indexes);
+  return [...idsByLabel].flatMap(([label, id]) =>
+    copies.filter((copy) => copy.id === id).map((copy) => ({ ...copy, label })),
+  );
 }
 
 /**

@@ -191,6 +191,7 @@ export async function startFakeNode(
     },
     options: () => ({ engine: 'level', sync: true, replicas: 3 }),
     jobs,
+    indexes: new Map(),
     settings: {} as Admin['settings'],
     longCommands: longCommands.service,
     diagnostics: {} as Admin['diagnostics'],

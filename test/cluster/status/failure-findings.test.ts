@@ -5,6 +5,7 @@ import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { FINDING_SEVERITY } from '../../../src/api/status.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { diagnose } from '../../../src/cluster/status/findings.js';
+import type { NodeIndexReport } from '../../../src/cluster/status/indexes.js';
 import {
   clusterStatus,
   type GroupReport,
@@ -21,9 +22,10 @@ const NOW = 100 * DAY_MS;
 const CLUSTER_NOW = NOW - DAY_MS;
 const HEALTHY = { ...newMetadata(3, 1), clusterVersion: SUPPORTED_VERSIONS.max };
 
-/** `group` and `conditions` apply to node 1, which leads. */
+/** `indexes`, `group` and `conditions` apply to node 1, which leads. */
 interface Fault {
   readonly metadata?: Partial<ClusterMetadata>;
+  readonly indexes?: Partial<NodeIndexReport>;
   readonly group?: Partial<GroupReport>;
   readonly conditions?: Partial<NodeConditions>;
 }
@@ -35,6 +37,7 @@ function findings(fault: Fault): string {
   const report = (id: number) =>
     ({
       node: { id, labels: {} },
+      indexes: id === 1 ? fault.indexes : undefined,
       load: { requests: 0, followingRequests: 0 },
       groups: [0, 1].map((group) => ({
         group,
@@ -77,6 +80,8 @@ it.each<[string, Fault]>([
     'replica-halted 1',
     { group: { quarantined: true, applyFailure: { shard: 1, index: 2, reason: '' } } },
   ],
+  ['index-repaired 1', { indexes: { hasRecentRepair: true } }],
+  ['index-paused 1', { indexes: { isBackfillPaused: true } }],
   ['replica-catching-up 1,2,3', { group: { progress: [] } }],
   ['under-replicated 1,2,3', { metadata: { replicationFactor: 5 } }],
   ['peer-unreachable 1', { conditions: { silentPeers: [2] } }],

@@ -344,9 +344,10 @@ it('shows hot keys only to users that may read every key', () => {
     shards: [{ id: 1, hottest: [{ key: 'x' }] }],
     findings: [{ kind: 'hot-key', hotKey: { key: 'x' } }],
   } as unknown as ClusterStatus;
-  expect(visibleStatus(app, status)).toEqual({
+  const admin = { indexes: new Map() };
+  expect(visibleStatus(app, status, admin)).toEqual({
     shards: [{ id: 1 }],
     findings: [{ kind: 'hot-key' }],
   });
-  expect(visibleStatus(new Caller('root', ALL_GRANTS), status)).toBe(status);
+  expect(visibleStatus(new Caller('root', ALL_GRANTS), status, admin)).toEqual(status);
 });

@@ -69,6 +69,13 @@ groups:
           summary: "The replica of shard {{ $labels.shard }} on {{ $labels.instance }} is corrupt"
           runbook: docs/guide/runbook.md#rkvreplicaquarantined
 
+      - alert: RkvIndexRepaired
+        expr: increase(rkv_index_repairs_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found damage in an index"
+          runbook: docs/guide/runbook.md#rkvindexrepaired
+
       - alert: RkvReplicaHalted
         expr: rkv_shard_halted_index > 0
         labels: { severity: critical }

@@ -75,8 +75,9 @@ const RESHAPE: Readonly<Record<string, Reshape>> = {
   },
   StatusReply: {
     toFields: (status) => status,
-    fromFields: ({ findings, ...rest }) => ({
+    fromFields: ({ findings, indexes, ...rest }) => ({
       ...rest,
+      ...((indexes as unknown[]).length > 0 && { indexes }),
       ...((findings as unknown[]).length > 0 && { findings }),
     }),
   },

@@ -138,6 +138,19 @@ const status: Complete<ClusterStatus> = {
     },
   ],
   shards: [shard],
+  indexes: [
+    {
+      id: 2 ** 47,
+      name: 'i',
+      state: 'filling',
+      progress: 0.5,
+      fillingNodes: [2],
+      documents: 3,
+      failures: 4,
+      bytes: 5,
+      pendingKeys: 6,
+    },
+  ],
   findings: [
     {
       kind: 'hot-key',
