@@ -7,6 +7,7 @@ import { Badge, Banner, EmptyState, Loading } from './components/ui.js';
 import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
 import { CommandsPage, JobsPage } from './pages/activity.js';
 import { ClientsPage, SlowlogPage } from './pages/diagnostics.js';
+import { IndexesPage } from './pages/indexes.js';
 import { KeysPage } from './pages/keys.js';
 import { LoginPage } from './pages/login.js';
 import { OverviewPage } from './pages/overview.js';
@@ -16,6 +17,7 @@ const PAGES = [
   { id: 'overview', title: 'Overview', Content: OverviewPage },
   { id: 'shards', title: 'Shards', Content: ShardsPage },
   { id: 'keys', title: 'Keys', Content: KeysPage },
+  { id: 'indexes', title: 'Indexes', Content: IndexesPage },
   { id: 'jobs', title: 'Jobs', Content: JobsPage },
   { id: 'commands', title: 'Commands', Content: CommandsPage },
   { id: 'slowlog', title: 'Slow log', Content: SlowlogPage },

@@ -18,7 +18,14 @@ import {
 } from '../api/kv-calls.js';
 import type { StoredValue } from '../api/kv-json.js';
 import { MAX_API_REPLY_BYTES, MAX_USER_DATABASE, timeoutForSize } from '../api/limits.js';
-import { type AggregateReply, bulk, type Reply, toPairs, unwrapReply } from '../api/reply.js';
+import {
+  type AggregateReply,
+  bulk,
+  type ProtocolReply,
+  type Reply,
+  toPairs,
+  unwrapReply,
+} from '../api/reply.js';
 import {
   checkRequestSize,
   LINEARIZABLE,
@@ -26,7 +33,7 @@ import {
   withIdempotencyKey,
 } from '../api/request.js';
 import type { Requester, RoutedResponse, Router } from '../cluster/router/types.js';
-import { asBuffer, toByteKey } from '../common/bytes.js';
+import { asBuffer, type ByteKey, toByteKey } from '../common/bytes.js';
 import type { Clock, Timer } from '../common/clock.js';
 import { formatInteger } from '../common/decimal.js';
 import { formatDouble } from '../common/double.js';
@@ -245,6 +252,27 @@ export class KvService {
     return { elements: await read(LENGTH_COMMANDS[type]), storedBytes: await storedBytes };
   }
 
+  /** Runs FT.SEARCH. `args` start with the index's name, and must not ask for scores or sort keys. */
+  async search(context: CallContext, args: readonly Argument[]) {
+    const reply = toMap((await this.#call<ProtocolReply>(context, 'ft.search', args)).items[1]);
+    const matches = (reply.get('results') as Reply[]).map(toMap).map((result) => ({
+      key: result.get('id') as Uint8Array,
+      fields: toMap(result.get('extra_attributes')) as Map<ByteKey, Uint8Array>,
+    }));
+    return { total: reply.get('total_results') as number, matches };
+  }
+
+  /** Returns a document that the index could not take, according to FT.INFO, or null. */
+  async indexFailure(context: CallContext, index: Uint8Array) {
+    const info = toMap((await this.#call<ProtocolReply>(context, 'ft.info', [index])).items[1]);
+    const errors = toMap(info.get('Index Errors'));
+    if (errors.get('indexing failures') === 0) return null;
+    return {
+      key: errors.get('last indexing error key') as Uint8Array,
+      reason: errors.get('last indexing error') as Uint8Array,
+    };
+  }
+
   async #readDetails(context: CallContext, key: Uint8Array, cursor: string) {
     const type = await this.#call<string>(context, 'type', [key]);
     if (type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
@@ -379,6 +407,15 @@ export class KvService {
     return decode(reply, asBuffer);
   }
 }
+
+/** Converts a map reply. One that is missing counts as empty. */
+const toMap = (reply: Reply | undefined): Map<ByteKey, Reply> =>
+  new Map(
+    toPairs((reply as AggregateReply | undefined)?.items ?? []).map(([name, value]) => [
+      typeof name === 'string' ? name : toByteKey(name as Uint8Array),
+      value,
+    ]),
+  );
 
 const stillRunning = (isWrite: boolean): RkvError =>
   new RkvError(isWrite ? 'OUTCOME_UNKNOWN' : 'TIMEOUT', 'the long command is still running');

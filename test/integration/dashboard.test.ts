@@ -254,6 +254,62 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     }
   });
 
+  describe('indexes', () => {
+    const keys = () => region('Query').locator('tbody th').allTextContents();
+    async function search(query: string): Promise<void> {
+      await page.getByLabel('Search query').fill(query);
+      await page.keyboard.press('Enter');
+    }
+
+    it('explains how to create an index, and then shows its size and schema', async () => {
+      await page.getByRole('link', { name: 'Indexes' }).click();
+      await page.getByText('No indexes yet').waitFor();
+      const example = await page.locator('code.example').textContent();
+      await cluster.rkv(...example!.match(/[^\s'\\]+/g)!.slice(1));
+      const order = (total: number) => ({ status: total % 2 ? 'open' : '<b>é', total });
+      await Promise.all(
+        Array.from({ length: 45 }, (_, i) =>
+          redis.call('JSON.SET', `order:${i}`, '$', JSON.stringify(order(i))),
+        ),
+      );
+      await page.getByRole('row', { name: /^orders ready 45 0 0 [\d.]+ KiB/i }).waitFor();
+      await region('Schema').getByRole('row', { name: '@total NUMERIC $.total' }).waitFor();
+    });
+
+    it('sorts and pages the matches, and returns to them from a key', async () => {
+      await search('@status:{open} @total:[0 +inf]');
+      await page.getByText('1–20 of 22').waitFor();
+      await page.getByLabel('Sort by').selectOption('By total');
+      await page.getByLabel('Order', { exact: true }).selectOption('Descending');
+      await expect.poll(async () => (await keys())[0], WAIT).toBe('order:43');
+      await button('Next').click();
+      await expect.poll(keys, WAIT).toEqual(['order:3', 'order:1']);
+      expect(await button('Next').isDisabled()).toBe(true);
+      await page.getByRole('link', { name: 'order:3' }).click();
+      await region('Key details').getByText('"total": 3').waitFor();
+      await page.goBack();
+      await page.getByText('21–22 of 22').waitFor();
+    });
+
+    it('shows the error of a query instead of earlier matches', async () => {
+      await search('@total:[');
+      await region('Query').getByRole('alert').getByText('Syntax error').waitFor();
+      expect(await keys()).toEqual([]);
+      await search('@status:{\\<b\\>é} @total:[2 2]');
+      await page.getByRole('row', { name: 'order:2 <b>é 2' }).waitFor();
+      await search('@total:[100 200]');
+      await page.getByText('No matches').waitFor();
+    });
+
+    it('names a document that could not be indexed, and forgets a dropped index', async () => {
+      await redis.call('JSON.SET', 'order:odd', '$', '{"total":"ten"}');
+      await page.getByText('1 document could not be indexed').waitFor();
+      await page.getByRole('link', { name: 'order:odd' }).waitFor();
+      await redis.call('FT.DROPINDEX', 'orders', 'DD');
+      await page.getByText('No indexes yet').waitFor();
+    });
+  });
+
   describe.skipIf(!canRun('nginx', ['-v']))('behind nginx, under a path prefix', () => {
     let port: number;
 
@@ -321,7 +377,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await confirm('Split shard');
     await expect.poll(columns, WAIT).toBe(3);
     await region('Shard map').getByText('4096–8191').waitFor();
-    await page.keyboard.press('4');
+    await page.keyboard.press('5');
     await page.getByRole('row', { name: /split done/i }).waitFor();
   });
 
@@ -338,7 +394,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
   });
 
   it('lists a runaway script and stops it', async () => {
-    await page.keyboard.press('5');
+    await page.keyboard.press('6');
     await page.getByText('No long commands').waitFor();
     const reply = redis.eval('while true do end', 1, 'runaway').catch(String);
     await page.getByRole('row', { name: /EVAL .* runaway default running/i }).waitFor();
@@ -361,7 +417,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     });
     await culprit.config('SET', 'slowlog-log-slower-than', '0');
     await culprit.set('slow', '<b>');
-    await page.keyboard.press('6');
+    await page.keyboard.press('7');
     await region('Newest slow requests')
       .getByRole('row', { name: /on node \d set slow <b> 2 .* culprit default/i })
       .waitFor();
@@ -369,7 +425,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       .getByText(/^(fsync|replication|forwarding) \d/)
       .first()
       .waitFor();
-    await page.keyboard.press('7');
+    await page.keyboard.press('8');
     await region('Redis clients').getByText('bystander').waitFor();
     await page.getByRole('searchbox').fill('ulpri');
     await page.getByText('Showing 1 of 1').waitFor();

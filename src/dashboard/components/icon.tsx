@@ -4,6 +4,7 @@ const PATHS = {
   overview: 'M4 4h6v9H4zM14 4h6v4h-6zM4 17h6v3H4zM14 12h6v8h-6z',
   shards: 'M3 5h18v14H3zM9 5v14M15 5v14',
   keys: 'M3 16a4.5 4.5 0 1 0 9 0 4.5 4.5 0 1 0-9 0M11 13l9-9M17 7l3 3',
+  indexes: 'M4 6h16M4 12h5M4 18h5M12 14.5a3.5 3.5 0 1 0 7 0 3.5 3.5 0 1 0-7 0M18 17l3 3',
   jobs: `${CIRCLE}M12 7v5l3 2`,
   commands: 'm5 7 5 5-5 5M13 17h6',
   slowlog: 'M7 3h10v4L7 17v4h10v-4L7 7z',

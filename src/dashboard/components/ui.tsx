@@ -62,13 +62,22 @@ export const Table = ({ columns, children }: RenderableProps<{ columns: readonly
 );
 
 const TONES = Object.entries({
-  good: ['ok', 'up', 'serving', 'done'],
-  warn: ['degraded', 'draining', 'frozen', 'disk-full'],
+  good: ['ok', 'up', 'serving', 'done', 'ready'],
+  warn: ['degraded', 'draining', 'frozen', 'disk-full', 'unknown'],
   bad: ['unavailable', 'disconnected', 'down', 'no-leader', 'failed'],
-  busy: ['joining', 'splitting', 'merging', 'moving', 'running', 'staging', 'committing'],
+  busy: [
+    'joining',
+    'splitting',
+    'merging',
+    'moving',
+    'running',
+    'staging',
+    'committing',
+    'filling',
+  ],
 });
 
-/** Shows the state of the cluster, a node, a shard, a job or a command. */
+/** Shows the state of the cluster, a node, a shard, an index, a job or a command. */
 export function Badge({ state }: { state: string }) {
   const [tone = ''] = TONES.find(([, states]) => states.includes(state)) ?? [];
   return (

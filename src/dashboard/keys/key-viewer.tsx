@@ -25,7 +25,7 @@ interface ValueView {
   render(contents: NonNullable<KeyDetails['contents']>): ComponentChildren;
 }
 
-function Preview({
+export function Preview({
   base64,
   totalBytes,
   format = toDisplay,

@@ -4,8 +4,16 @@ import { request } from '../api.js';
 import { Icon } from '../components/icon.js';
 import { Button, EmptyState, ErrorBanner, Loading, Pager, useDialog } from '../components/ui.js';
 import { formatBytes } from '../format.js';
-import { usePolling, useShortcuts, useWatch } from '../hooks.js';
-import { type Bytes, fromBase64, fromText, percentEncode, toDisplay } from '../keys/bytes.js';
+import { usePolling, useRoute, useShortcuts, useWatch } from '../hooks.js';
+import {
+  type Bytes,
+  fromBase64,
+  fromHex,
+  fromText,
+  percentEncode,
+  toDisplay,
+  toText,
+} from '../keys/bytes.js';
 import { CreateDialog } from '../keys/dialogs.js';
 import { KeyViewer, typeLabel, VALUE_VIEWS } from '../keys/key-viewer.js';
 
@@ -41,10 +49,17 @@ function moveSelection(event: KeyboardEvent): void {
   next?.click();
 }
 
+/** The key in a location such as `#/keys/%61%62`. */
+function linkedKey(encoded = ''): Bytes | null {
+  return /^(%[0-9a-f]{2})+$/i.test(encoded) ? fromHex(encoded.replaceAll('%', '')) : null;
+}
+
 export function KeysPage() {
-  const [search, setSearch] = useState<Search>({ database: 0, prefix: '', cursors: [] });
-  const [typedPrefix, setTypedPrefix] = useState('');
-  const [selected, setSelected] = useState<Bytes | null>(null);
+  const linked = linkedKey(useRoute()[1]);
+  const firstPrefix = (linked && toText(linked)) ?? '';
+  const [search, setSearch] = useState<Search>({ database: 0, prefix: firstPrefix, cursors: [] });
+  const [typedPrefix, setTypedPrefix] = useState(firstPrefix);
+  const [selected, setSelected] = useState(linked);
   const [dialog, openDialog] = useDialog();
   const create = () =>
     openDialog(<CreateDialog database={search.database} onCreated={setSelected} />);

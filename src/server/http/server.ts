@@ -13,6 +13,7 @@ import { addAdminRoutes, addBackupRoutes } from './admin-routes.js';
 import { authorizeRequests, checkSameOrigin } from './authorize.js';
 import { addDashboardRoutes } from './dashboard-routes.js';
 import { Connections, limitBodies, serializePipelinedRequests } from './flow-control.js';
+import { addIndexRoutes } from './index-routes.js';
 import { addKvRoutes, KV_TAG } from './kv-routes.js';
 import { addHealthRoutes, addMonitoringRoutes } from './monitoring-routes.js';
 import { rejectConnection, sendProblem, toRequestError } from './problem.js';
@@ -69,6 +70,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   addBackupRoutes(app, options);
   addHealthRoutes(app, options.isReady);
   addDashboardRoutes(app, options);
+  addIndexRoutes(app, options);
   if (options.metricSources) addMonitoringRoutes(app, options.metricSources);
   await app.ready();
   if (options.terminateTls) enableTls(app.server, options.terminateTls);
