@@ -12,14 +12,18 @@ import { grpcEndpoints } from './writers.js';
 
 const sandbox = useSandbox('all');
 let endpoints: string;
+let redisUrl: string;
 beforeAll(async () => {
-  endpoints = grpcEndpoints(await sandbox.up()).join(',');
+  const cluster = await sandbox.up();
+  endpoints = grpcEndpoints(cluster).join(',');
+  redisUrl = `redis://${cluster.nodes[0]!.addresses.redis}`;
 });
 
 const TSX = [process.execPath, '--import', 'tsx'];
 const environment = () => ({
   ...process.env,
   RKV_ENDPOINTS: endpoints,
+  REDIS_URL: redisUrl,
   TMPDIR: sandbox.temp,
   TSX_DISABLE_CACHE: '1',
 });
@@ -53,6 +57,17 @@ it('raft.ts converges, with one replica restored from a snapshot', async () => {
   expect(output).toMatch(/replica \d is sent a snapshot/);
   const args = 'to be or not to be';
   expect(output.split('\n').slice(-4)).toEqual([`1: ${args}`, `2: ${args}`, `3: ${args}`, '']);
+});
+
+it('product-search finds products, and no longer finds one that is sold out', async () => {
+  const { code, output } = await run(...TSX, 'examples/product-search/main.ts');
+  expect(code, output).toBe(0);
+  expect(output).toMatch(/^Running: 4 found\n {2}Running socks/);
+  expect(output).toContain('up to $150: 2 found\n  Dry bag, $25\n  Rain jacket, $140\n');
+  expect(output).toContain('page 2: 5 found\n  Rain jacket, $140\n  Hiking boot, $180\n');
+  expect(output).toContain('is sold: 2 found\n  Trail runner, $120\n  Hiking boot, $180\n');
+  const hostile = await run(...TSX, 'examples/product-search/main.ts', 'the boots}|*');
+  expect(hostile.output).toBe('the boots}|*: 1 found\n  Hiking boot, $180\n');
 });
 
 const PLAYERS = 100_000;
