@@ -24,7 +24,7 @@ import { ITEM_UNITS, sortInSteps, Work } from './work.js';
 
 /** SORTBY works on every field, but compares only this much of a string unless it is SORTABLE. */
 const MAX_IMPLICIT_SORT_KEY_BYTES = 256;
-/** What a term counts against `MAX_ROW_BYTES` beyond its length. It limits a row to about 80,000 terms. */
+/** What a term counts against `MAX_ROW_BYTES` beyond its length. It bounds the postings of one document. */
 const TERM_OVERHEAD_BYTES = 8;
 /** A string up to this length is lowercased without yielding. */
 const SHORT_STRING_BYTES = 4096;
