@@ -1,6 +1,7 @@
 import { BACKUP_MUTANTS } from './backup.js';
 import { COMPANION_MUTANTS } from './companions.js';
 import { EVALUATION_MUTANTS } from './evaluation.js';
+import { INDEX_MUTANTS } from './indexes.js';
 import { KV_MUTANTS } from './kv.js';
 import { LANE_MUTANTS } from './lanes.js';
 import { LEASE_MUTANTS } from './leases.js';
@@ -31,6 +32,7 @@ export const MUTANTS = [
   ...COMPANION_MUTANTS,
   ...LANE_MUTANTS,
   ...WATCH_MUTANTS,
+  ...INDEX_MUTANTS,
   ...SHARD_MUTANTS,
   ...BACKUP_MUTANTS,
   ...REGRESSION_MUTANTS,

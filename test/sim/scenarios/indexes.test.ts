@@ -296,6 +296,26 @@ it('waits for a long command that is half applied', async () => {
 });
 
 describe('expiry', () => {
+  it('does not hide a key from a query while a long command renews it', async () => {
+    const { scenario, create, write, startSearch, holdSteps, audit } = await open({
+      options: TINY_LIMITS,
+    });
+    await write([`HSET ${FIRST} tags red`]);
+    await create();
+    await write([`PEXPIRE ${FIRST} 300`]);
+    const prepare = holdSteps(({ name }) => name === 'prepare');
+    send(scenario, 1, ['MULTI', `PERSIST ${FIRST}`, `HSET ${FIRST} ${extraFields('new')}`, 'EXEC']);
+    await prepare.reached();
+    await scenario.advance(2 * SETTLE_MS);
+    const result = startSearch('red');
+    await scenario.advance(SETTLE_MS);
+    prepare.release();
+    const keys = await result();
+    await audit();
+    const [exists] = await call(scenario, 1, [`HEXISTS ${FIRST} tags`]);
+    expect([exists, keys]).toEqual([1, [FIRST]]);
+  });
+
   it('hides a key and a field before they are purged', async () => {
     const { scenario, create, write, search, audit } = await open();
     await write([`HSET ${FIRST} tags red`, `HSET ${SECOND} tags red n 1`]);

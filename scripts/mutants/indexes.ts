@@ -1,0 +1,236 @@
+import type { Detector, Mutant } from './mutant.js';
+
+const scenario = (test: string): Detector[] => [
+  { file: 'test/sim/scenarios/indexes.test.ts', test },
+];
+
+/** Violations of the rules in docs/internals/indexes.md. */
+export const INDEX_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'index: the indexer deletes a marker that a flush has written again',
+    edits: [
+      {
+        file: 'src/storage/store/index/row-writer.ts',
+        find: 'if (segment.isLatest(mark)) batch.del(',
+        replace: 'batch.del(',
+      },
+    ],
+    caughtBy: scenario('loses power'),
+  },
+  {
+    name: 'index: the indexer forgets a key that a flush has marked again',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment.ts',
+        find: 'if (!this.isLatest(mark)) return;',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('keeps running'),
+  },
+  {
+    name: 'index: a flush does not mark a deleted key',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment-table.ts',
+        find: 'storedType !== keyType && meta?.type !== keyType',
+        replace: 'meta?.type !== keyType',
+      },
+    ],
+    caughtBy: scenario('counts documents exactly'),
+  },
+  {
+    name: 'index: a query ignores dirty keys',
+    edits: [
+      {
+        file: 'src/storage/store/index/index-view.ts',
+        find: 'for (const cachedKey of shard.keys.dirty) this.#addDirty(cachedKey);',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('dirty, marked or indexed'),
+  },
+  {
+    name: 'index: a query ignores marked keys',
+    edits: [
+      {
+        file: 'src/storage/store/index/index-view.ts',
+        find: 'if (contains(range, mark.bucket)) this.pending.set(mark.key, mark);',
+        replace: ';',
+      },
+    ],
+    caughtBy: scenario('dirty, marked or indexed'),
+  },
+  {
+    name: 'index: a query reads rows that are newer than its view',
+    edits: [
+      {
+        file: 'src/storage/store/index/index-view.ts',
+        find: 'segment.readers.add(this.#onReplacing);',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('while the indexer replaces the rows'),
+  },
+  {
+    name: 'index: a query ignores intents',
+    edits: [
+      {
+        file: 'src/kv/search/shard-searches.ts',
+        find: 'awaited.length > 0 &&',
+        replace: 'false &&',
+      },
+    ],
+    caughtBy: scenario('sees an acknowledged rename'),
+  },
+  {
+    name: 'index: a query includes every commit while it waits',
+    edits: [
+      {
+        file: 'src/kv/search/open-transactions.ts',
+        find: 'if (attempts.has(id)) view.include(keys);',
+        replace: 'view.include(keys);',
+      },
+    ],
+    caughtBy: scenario('prepares after its snapshot'),
+  },
+  {
+    name: 'index: a query sees a long command half applied',
+    edits: [
+      {
+        file: 'src/kv/search/open-transactions.ts',
+        find: '...locks.chunkedIntents(),',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('half applied'),
+  },
+  {
+    name: 'index: a query omits a key that a long command renews',
+    edits: [
+      {
+        file: 'src/kv/search/open-transactions.ts',
+        find: '...locks.locksOnExpiredKeys(now).filter(locksCoveredKey),',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('renews it'),
+  },
+  {
+    name: 'index: a query returns an expired key',
+    edits: [
+      { file: 'src/kv/search/shard-source.ts', find: 'throw LOG_TIME_BEHIND;', replace: ';' },
+    ],
+    caughtBy: scenario('before they are purged'),
+  },
+  {
+    name: 'index: a query matches an expired field',
+    edits: [
+      {
+        file: 'src/kv/search/shard-source.ts',
+        find: 'partlyExpired.push(row);',
+        replace: 'visit(row);',
+      },
+    ],
+    caughtBy: [{ seeds: 8, focus: 'search', invariant: 'searches equal a full scan' }],
+  },
+  {
+    name: 'index: a filling index answers',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment.ts',
+        find: "?.phase === 'ready' &&",
+        replace: '!== undefined &&',
+      },
+    ],
+    caughtBy: scenario('gives no partial answer'),
+  },
+  {
+    name: 'index: a snapshot has no markers',
+    edits: [
+      {
+        file: 'src/storage/store/index/transfer.ts',
+        find: "for (const table of ['markers', 'rows'] as const)",
+        replace: "for (const table of ['rows'] as const)",
+      },
+    ],
+    caughtBy: scenario('loses no marker'),
+  },
+  {
+    name: 'index: a snapshot has no indexes',
+    edits: [
+      {
+        file: 'src/storage/store/index/transfer.ts',
+        find: 'if (segment !== null) yield*',
+        replace: 'if (false) yield*',
+      },
+    ],
+    caughtBy: scenario('starts no backfill'),
+  },
+  {
+    name: 'index: a restart forgets the markers',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment-table.ts',
+        find: 'segment.unloaded = { cursor: null, needsAnotherPass: false, hasOverflowed: false };',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('loses no marker'),
+  },
+  {
+    name: 'index: a dropped index leaves its records',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment-table.ts',
+        find: 'this.garbage.push(segment.keys);',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('lets a drop finish'),
+  },
+  {
+    name: 'index: num_docs counts a pending key twice',
+    edits: [
+      {
+        file: 'src/kv/search/shard-source.ts',
+        find: 'for await (const rows of view.outdatedRows()) await add(rows, -1);',
+        replace: '',
+      },
+    ],
+    caughtBy: scenario('counts documents exactly'),
+  },
+  {
+    name: 'index: a shard accepts an outdated catalog',
+    edits: [
+      {
+        file: 'src/kv/search/shard-searches.ts',
+        find: 'return isCurrent ? null :',
+        replace: 'return true ? null :',
+      },
+    ],
+    caughtBy: scenario('cached an older index'),
+  },
+  {
+    name: 'index: a delayed read of the catalog drops a newer index',
+    edits: [
+      {
+        file: 'src/cluster/search/catalog-follower.ts',
+        find: 'for (const each of known)',
+        replace: 'for (const each of [...indexes.definitions.values()])',
+      },
+    ],
+    caughtBy: scenario('newer than its read'),
+  },
+  {
+    name: 'index: a retried DD deletes the documents of a new index',
+    edits: [
+      {
+        file: 'src/cluster/search/drop-index.ts',
+        find: 'deletesDocuments && index?.id === found',
+        replace: 'deletesDocuments && index !== undefined',
+      },
+    ],
+    caughtBy: scenario('DD is retried'),
+  },
+];
