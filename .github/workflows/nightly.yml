@@ -85,6 +85,7 @@ jobs:
           - --seeds 2000 --focus swarm
           - --seeds 300 --focus latency
           - --seeds 500 --focus damage
+          - --seeds 400 --focus search
     steps:
       - uses: actions/checkout@v4
         with:

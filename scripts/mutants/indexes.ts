@@ -171,7 +171,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a restart forgets the markers',
     edits: [
       {
-        file: 'src/storage/store/index/segment-table.ts',
+        file: 'src/storage/store/index/index-store.ts',
         find: 'segment.unloaded = { cursor: null, needsAnotherPass: false, hasOverflowed: false };',
         replace: '',
       },

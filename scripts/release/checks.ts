@@ -23,6 +23,7 @@ const FOCUSED_SEEDS = [
   { kind: 'swarm', parts: 2, seedsPerPart: 1000 },
   { kind: 'latency', parts: 1, seedsPerPart: 300 },
   { kind: 'damage', parts: 1, seedsPerPart: 500 },
+  { kind: 'search', parts: 1, seedsPerPart: 400 },
 ];
 
 const isProseOrCi = (path: string): boolean =>
