@@ -81,12 +81,7 @@ export class Indexes implements Invariant {
   /** Whether every replica has the whole index, and no older state is on its way in a snapshot. */
   isReady(id: IndexId): boolean {
     return this.#cluster().nodes.every((node) => {
-      const raftStore = node.running?.raftStore;
-      if (!node.serving || !raftStore) return false;
-      const followers = [...raftStore.replicas.values()].flatMap(
-        ({ raft }) => raft.status().progress,
-      );
-      if (followers.some(({ state }) => state === 'snapshot')) return false;
+      if (!node.serving || node.running?.transport?.isSendingSnapshot) return false;
       return shardsOf(node).every(({ descriptor }) => {
         const { buckets, readyBuckets } = node.indexes!.stats(descriptor, id);
         return readyBuckets === buckets;
