@@ -81,7 +81,7 @@ export class Indexes implements Invariant {
   /** Whether every replica has the whole index, and no older state is on its way in a snapshot. */
   isReady(id: IndexId): boolean {
     return this.#cluster().nodes.every((node) => {
-      if (!node.serving || node.running?.transport?.isSendingSnapshot) return false;
+      if (!node.serving || node.running?.transport?.hasBulkTransfer) return false;
       return shardsOf(node).every(({ descriptor }) => {
         const { buckets, readyBuckets } = node.indexes!.stats(descriptor, id);
         return readyBuckets === buckets;

@@ -120,10 +120,6 @@ export class SimTransport implements Transport {
     return streamSnapshot(this, link, header, chunks, summary).finally(() => this.#snapshots--);
   }
 
-  get isSendingSnapshot(): boolean {
-    return this.#snapshots > 0;
-  }
-
   setPeers(peers: ReadonlyMap<NodeId, string>): void {
     const before = this.#listed;
     this.#listed = new Set([...peers.keys()].filter((node) => node !== this.self));

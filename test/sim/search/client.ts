@@ -1,11 +1,13 @@
 /** A Redis client for the search workload and scenarios. It reports every query to `Searches`. */
 
 import type { ReadMode } from '../../../src/api/request.js';
+import type { Router } from '../../../src/cluster/router/types.js';
+import type { RespServerOptions } from '../../../src/redis/types.js';
 import { type Argument, encodeCommand } from '../../redis/support/encode-command.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';
 import type { Cluster } from '../cluster.js';
 import type { Searches } from '../invariants/searches.js';
-import { openRedisPort } from '../node/redis-port.js';
+import { openRedisPort, type RedisPort } from '../node/redis-port.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Search } from './model.js';
 
@@ -18,6 +20,8 @@ const POLL_MS = 200;
 export class SearchClient {
   readonly #cluster: Cluster;
   readonly #searches: Searches;
+  /** By process and read mode. */
+  readonly #ports = new WeakMap<RespServerOptions, Map<string | undefined, RedisPort>>();
 
   constructor(cluster: Cluster, searches: Searches) {
     this.#cluster = cluster;
@@ -34,10 +38,7 @@ export class SearchClient {
     const { timeline } = this.#cluster;
     const { process, resp } = node.running ?? {};
     if (!node.serving || !process || !resp) return Promise.resolve(null);
-    const router: typeof resp.router =
-      read === undefined
-        ? resp.router
-        : { execute: (routed, done) => resp.router.execute({ ...routed, read }, done) };
+    const connect = this.#portOf(resp, read);
     return new Promise((resolve) => {
       const replies: Plain[] = [];
       const deadline = timeline.now + TIMEOUT_MS;
@@ -46,7 +47,7 @@ export class SearchClient {
         if (!process.alive || timeline.now > deadline) resolve(null);
         else timeline.after(POLL_MS, null, 'search client', poll);
       };
-      const connection = openRedisPort({ ...resp, router })(
+      const connection = connect(
         (reply) => {
           if (!process.alive || replies.push(plain(reply)) < commands.length) return;
           process.defer(() => connection.onClose());
@@ -58,6 +59,18 @@ export class SearchClient {
       process.schedule(0, 'request', () => connection.onData(bytes));
       poll();
     });
+  }
+
+  #portOf(options: RespServerOptions, read: ReadMode | undefined): RedisPort {
+    const ports = this.#ports.get(options) ?? new Map<string | undefined, RedisPort>();
+    this.#ports.set(options, ports);
+    const router: Router =
+      read === undefined
+        ? options.router
+        : { execute: (routed, done) => options.router.execute({ ...routed, read }, done) };
+    const port = ports.get(read?.kind) ?? openRedisPort({ ...options, router });
+    ports.set(read?.kind, port);
+    return port;
   }
 
   /** Runs FT.SEARCH, or FT.INFO if `search` is null. Returns undefined if there is no reply. */
