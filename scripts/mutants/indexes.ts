@@ -233,4 +233,15 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: scenario('DD is retried'),
   },
+  {
+    name: 'index: the scrubber does not read the postings',
+    edits: [
+      {
+        file: 'src/storage/store/index/scrub.ts',
+        find: 'sums !== null && sums[bucket] !== progress.postingSum',
+        replace: 'false',
+      },
+    ],
+    caughtBy: scenario('that the scrubber finds'),
+  },
 ];

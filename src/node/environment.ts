@@ -40,8 +40,8 @@ import { openMemoryStore } from '../storage/engine/memory-store.js';
 import type { OrderedStore } from '../storage/engine/ordered-store.js';
 import { type DamagedStore, lockDamagedStore } from '../storage/engine/store-lock.js';
 import { FileMonitor, type FileMonitorOptions } from '../storage/file-monitor.js';
-import type { IndexStore } from '../storage/store/index/index-store.js';
 import type { IndexLimits } from '../storage/store/index/types.js';
+import type { NodeState } from '../storage/store/node-state.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';
 import type { Log } from '../storage/wal/log.js';
 import { readCpuQuota } from './health/cpu-quota.js';
@@ -56,7 +56,7 @@ export interface NodeObserver {
   watch?(source: WatchSource): void;
   blocking?(service: BlockingService): void;
   longCommands?(commands: LongCommands): void;
-  indexes?(indexes: IndexStore): void;
+  store?(store: NodeState): void;
   log(log: Log): Log;
   machine(group: GroupId, machine: StateMachine): StateMachine;
 }

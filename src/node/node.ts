@@ -506,7 +506,7 @@ function createRaftStore(
     ...(observer === null ? {} : { trace: (group, event) => observer.trace(group, event) }),
   });
   observer?.raftStore(raftStore);
-  observer?.indexes?.(storage.state.indexes);
+  observer?.store?.(storage.state);
   return raftStore;
 }
 

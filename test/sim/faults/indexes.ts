@@ -52,6 +52,23 @@ export const INDEX_FAULTS: readonly Fault[] = [
     },
   },
   {
+    // No fault in itself, but the scrubber must not mistake an index that is changing for a damaged one.
+    kind: 'scrub',
+    weight: 8,
+    durationMs: [100, 500],
+    inject({ nodes }, rng) {
+      const node = rng.pick(nodes);
+      const { process, store } = node.running ?? {};
+      if (!node.serving || !process || !store) return null;
+      process.schedule(0, 'scrub', () => {
+        // The replica may be removed meanwhile, or another fault may fail a read.
+        for (const { descriptor } of store.shards)
+          store.scrub(descriptor.shard, { bytesPerSecond: Infinity }).catch(() => undefined);
+      });
+      return () => undefined;
+    },
+  },
+  {
     kind: 'failure after an index batch',
     weight: 10,
     durationMs: [500, 3_000],

@@ -11,6 +11,7 @@ import type { ReadResult } from '../../../src/kv/evaluation/shard-source.js';
 import type { OperationOf, OperationResults } from '../../../src/kv/operation.js';
 import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { GroupId, NodeId } from '../../../src/shard/ids.js';
+import { BUCKETS } from '../../../src/shard/slot.js';
 import type { Plain } from '../../redis/support/resp-client.js';
 import type { Cluster } from '../cluster.js';
 import type { Applied } from '../node/observer.js';
@@ -25,6 +26,7 @@ import {
   indexOf,
   isMatch,
   type Search,
+  searchAll,
   shardAnswerProblem,
 } from '../search/model.js';
 import { toText } from '../workload/operation.js';
@@ -192,6 +194,32 @@ export class Searches implements Invariant {
       assertInvariant(this.name, problems.includes(null), () => {
         const query = search === null ? 'FT.INFO' : JSON.stringify(argumentsText(search.args));
         return `the reply at ${timeline.now} ms to ${name} ${query}: ${[...new Set(problems)].join('; or ')}`;
+      });
+    };
+  }
+
+  /** Call when a client sends FT.DROPINDEX with DD. Call the result if it succeeds. */
+  beginDeletion(name: string): () => void {
+    const { history } = this;
+    const definition = history.catalogs()[0]!.find((each) => each.name === name);
+    const start = history.position;
+    return () => {
+      if (definition === undefined) return;
+      const { coverage, timeline } = this.#cluster();
+      coverage.hit('command: DD');
+      const end = { position: history.position, range: { first: 0, last: BUCKETS - 1 } };
+      const where = `the drop of ${name} with DD at ${timeline.now} ms`;
+      this.#deferred.push(() => {
+        for (const value of history.snapshot(end)) {
+          const [before] = history.values(value.key, start, start);
+          if (before?.elements !== value.elements || expiriesOf(before).length > 0) continue;
+          const document = documentOf(indexOf(definition.args), value, 0);
+          assertInvariant(
+            this.name,
+            !isMatch(searchAll(), document),
+            () => `${where} left ${value.key}`,
+          );
+        }
       });
     };
   }

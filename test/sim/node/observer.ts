@@ -15,7 +15,7 @@ import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { RespServerOptions } from '../../../src/redis/types.js';
 import type { GrpcServerOptions } from '../../../src/server/grpc/types.js';
 import { type GroupId, type NodeId, replicaId } from '../../../src/shard/ids.js';
-import type { IndexStore } from '../../../src/storage/store/index/index-store.js';
+import type { NodeState } from '../../../src/storage/store/node-state.js';
 import type { Log, LogRecord, RestoredLog } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import type { SimTransport } from '../network/transport.js';
@@ -133,8 +133,8 @@ export class Observer {
       longCommands: (commands) => {
         running.longCommands = commands;
       },
-      indexes: (indexes) => {
-        running.indexes = indexes;
+      store: (store) => {
+        running.store = store;
       },
       log: (log) => this.#wrapWal(node, running, log),
       machine: (group, machine) => this.#wrapStateMachine(node, group, machine, running),
@@ -338,6 +338,6 @@ export interface Running {
   watch?: WatchSource;
   blocking?: BlockingService;
   longCommands?: LongCommands;
-  indexes?: IndexStore;
+  store?: NodeState;
   node: RunningNode | null;
 }

@@ -138,7 +138,7 @@ export class SimNode {
   }
 
   get indexes(): IndexStore | undefined {
-    return this.up ? this.running?.indexes : undefined;
+    return this.up ? this.running?.store?.indexes : undefined;
   }
 
   /** Checks the store for garbage and inconsistencies, and counts its collections. */

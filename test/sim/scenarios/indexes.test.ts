@@ -4,9 +4,13 @@
  */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
-import { META_GROUP } from '../../../src/shard/ids.js';
+import { fromByteKey } from '../../../src/common/bytes.js';
+import { groupId, META_GROUP } from '../../../src/shard/ids.js';
+import { INDEX_TABLES, sealRecord, tableOf } from '../../../src/storage/store/index/encoding.js';
+import type { ShardStore } from '../../../src/storage/store/shard-store.js';
 import type { Plain } from '../../redis/support/resp-client.js';
 import { delayRowReads } from '../faults/indexes.js';
+import { isIndexKey } from '../invariants/clean-stores.js';
 import { Indexes } from '../invariants/indexes.js';
 import { answerOf, infoNumber, isError, Searches } from '../invariants/searches.js';
 import { requestJob, requestMerge } from '../jobs.js';
@@ -34,7 +38,7 @@ const extraFields = (value: string): string =>
   Array.from({ length: 40 }, (_, i) => `extra${i} ${value}`).join(' ');
 
 /** Node 1 leads every group. */
-async function open(config: ScenarioOptions = {}) {
+async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}) {
   const searches = new Searches(() => scenario.cluster);
   const indexes = new Indexes(() => scenario.cluster, searches.history);
   const options = { ...OPTIONS, ...config.options };
@@ -49,7 +53,8 @@ async function open(config: ScenarioOptions = {}) {
   cluster.start();
   await scenario.converge();
   await scenario.makeLeader(1);
-  indexes.start();
+  // A repair is otherwise a violation.
+  if (!config.isDamaged) indexes.start();
 
   const catalog = () => searches.history.catalogs()[0]!;
   const awaitReady = () =>
@@ -440,6 +445,31 @@ it('counts documents exactly while some are pending', async () => {
   claim.release();
   await audit();
 });
+
+it.for(['a missing posting', 'a leaked posting', 'a missing row'])(
+  'repairs %s that the scrubber finds',
+  async (damage) => {
+    const { scenario, create, write, search, audit } = await open({ isDamaged: true });
+    await write([`HSET ${FIRST} tags red`]);
+    await create();
+    const node = scenario.node(1);
+    const table = damage.endsWith('row') ? INDEX_TABLES.rows : INDEX_TABLES.postings;
+    const key = [...node.store.keys()]
+      .filter(isIndexKey)
+      .map(fromByteKey)
+      .find((each) => tableOf(each) === table)!;
+    const batch = (node.states()[0] as ShardStore).context.store.batch();
+    const leaked = Buffer.concat([key, Buffer.from('gone')]);
+    if (damage === 'a leaked posting') batch.put(leaked, sealRecord(leaked));
+    else batch.del(key);
+    void batch
+      .write()
+      .then(() => node.running!.store!.scrub(groupId(1), { bytesPerSecond: Infinity }));
+    await scenario.until('the scrubber has found it', () => node.indexes!.repairs > 0);
+    expect(await search('red')).toEqual([FIRST]);
+    await audit();
+  },
+);
 
 describe('the catalog', () => {
   it('is checked by a query from a node that has cached an older index of that name', async () => {

@@ -55,6 +55,7 @@ export class SearchWorkload {
   operations = 0;
   readonly #cluster: Cluster;
   readonly #client: SearchClient;
+  readonly #searches: Searches;
   readonly #afterWrites: SearchesAfterWrites;
   readonly #rng: Rng;
   /** Few keys make writes collide, and many fill the indexer's batches. */
@@ -68,6 +69,7 @@ export class SearchWorkload {
   constructor(cluster: Cluster, searches: Searches, afterWrites: SearchesAfterWrites, rng: Rng) {
     this.#cluster = cluster;
     this.#client = new SearchClient(cluster, searches);
+    this.#searches = searches;
     this.#afterWrites = afterWrites;
     this.#rng = rng;
     this.#keysPerTag = rng.pick([1, 2, 6]);
@@ -165,11 +167,11 @@ export class SearchWorkload {
     const rng = this.#rng;
     const on = rng.pick(['HASH', 'JSON'] as const);
     const create = createCommand(CHANGING, { on, prefixes: [rng.pick(['a:', 'b:', 'a:{a'])] });
-    const drop = ['FT.DROPINDEX', CHANGING, ...rng.subset(['DD'], 300)];
+    const drop = ['FT.DROPINDEX', CHANGING, ...rng.subset(['DD'], 500)];
     const commands = rng.pick([[create], [drop], [drop, create], [...this.#write(), create]]);
+    const onDeleted = this.#searches.beginDeletion(CHANGING);
     const replies = await this.#send(commands);
-    if (commands[0]?.includes('DD') && replies?.[0] === '+OK')
-      this.#cluster.coverage.hit('command: DD');
+    if (commands[0]?.includes('DD') && replies?.[0] === '+OK') onDeleted();
     await this.#query(CHANGING, this.#randomQuery());
   }
 
