@@ -23,7 +23,7 @@ const POSTING_BYTES = 100;
 /** Each clause in the race holds an iterator and a buffer. */
 const MAX_RACING_CLAUSES = 6;
 /** If a clause has more than this share of all rows, reading them all in order is cheaper than seeking. */
-const FULL_SCAN_SHARE = 1 / 3;
+const FULL_SCAN_SHARE = 1 / 8;
 /** Few seeks cost less than finding out how many rows there are. */
 const MIN_FULL_SCAN_POSTINGS = 256;
 

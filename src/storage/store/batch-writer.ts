@@ -19,6 +19,7 @@ import {
   tableOfKey,
 } from './encoding/keys.js';
 import { encodeRecord, recordLength } from './encoding/records.js';
+import { isRowKey } from './index/encoding.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { RecordCache } from './read/record-cache.js';
 
@@ -191,7 +192,7 @@ class TrackedBatch implements BatchBuilder {
    * may be left out.
    */
   readonly bucketBytes = new Float64Array(BUCKETS + 1);
-  /** The changes to table `keys`, in order. A null value is a deletion. */
+  /** The changes to the record cache, in order. A null value removes a record. */
   readonly keyRecords: { readonly key: Uint8Array; readonly value: Uint8Array | null }[] = [];
   readonly #batch: BatchBuilder;
   readonly #keyFilter: KeyFilter;
@@ -209,12 +210,15 @@ class TrackedBatch implements BatchBuilder {
       (this.bucketBytes[BUCKETS] as number) += key.length + value.length;
     this.#keyFilter.add(key);
     if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value });
+    // Only queries add rows to the cache, so that a backfill does not evict the keys.
+    else if (isRowKey(key)) this.keyRecords.push({ key, value: null });
     this.#batch.put(key, value);
   }
 
   del(key: Uint8Array): void {
     this.#count(key, key.length);
-    if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value: null });
+    if (tableOfKey(key) === TABLE_CODES.keys || isRowKey(key))
+      this.keyRecords.push({ key, value: null });
     this.#batch.del(key);
   }
 

@@ -26,7 +26,7 @@ import type { BucketRange } from '../../../shard/descriptor.js';
 import type { Revision, StoragePrefix } from '../../../shard/ids.js';
 import type { StoreRange } from '../../engine/ordered-store.js';
 import { decode, encode, nullable, oneOf, struct, text, uint } from '../../layout.js';
-import { INDEX_RANGE, STORAGE_PREFIX_BYTES } from '../encoding/keys.js';
+import { bucketOfKey, INDEX_BUCKET, INDEX_RANGE, STORAGE_PREFIX_BYTES } from '../encoding/keys.js';
 import { decodeRecord, encodeRecord } from '../encoding/records.js';
 import type { KeyMeta } from '../types.js';
 import type { Analysis, AnalysisFailure, IndexId, TermRange } from './types.js';
@@ -142,6 +142,12 @@ export interface DocumentKey {
 
 export const tableOf = (storeKey: Uint8Array): string =>
   String.fromCharCode(storeKey[TABLE_AT] ?? 0);
+
+const ROWS_CODE = INDEX_TABLES.rows.charCodeAt(0);
+
+/** Accepts any store key. */
+export const isRowKey = (storeKey: Uint8Array): boolean =>
+  bucketOfKey(storeKey) === INDEX_BUCKET && storeKey[TABLE_AT] === ROWS_CODE;
 
 /** Decodes the store key of a progress record, a marker or a row. */
 export const decodeDocumentKey = (storeKey: Uint8Array): DocumentKey => ({

@@ -242,7 +242,12 @@ export class IndexView {
     const storeKeys = keys.map(({ bucket, key }) =>
       this.#segment(bucket).keys.record('rows', bucket, key),
     );
-    const values = await this.#readLive(storeKeys);
+    const { records } = this.#shard.context;
+    const values = await this.#readLive(storeKeys, (i, stored) => {
+      // A row that is being replaced or cleared could enter the cache after the writer has removed it.
+      if (!this.#replaced.has((keys[i] as DocumentKey).key) && this.#isValid)
+        records.set(storeKeys[i] as Buffer, stored);
+    });
     // Tested after the read, because the indexer may have written its batch in the meantime.
     if (this.#replaced.size > 0)
       await this.#reread(storeKeys, values, (i) =>
@@ -299,8 +304,7 @@ export class IndexView {
       const { bucket, key } = keys[at] as DocumentKey;
       return dataKey(this.#storagePrefix(bucket), bucket, 0, key);
     });
-    const { records } = this.#shard.context;
-    const values = await this.#readLive(storeKeys, (storeKey) => records.get(storeKey));
+    const values = await this.#readLive(storeKeys);
     await this.#reread(storeKeys, values, (i) => {
       const stored = values[i];
       return stored === undefined || crcOfStored(stored) !== unread[i]?.crc;
@@ -320,8 +324,14 @@ export class IndexView {
 
   /** @throws `INDEX_CHANGED` if records that the query has read may have been deleted before. */
   assertValid(): void {
-    const hasChanged = ({ segment, generation }: Part) => segment.generation !== generation;
-    if (this.#shard.detached || this.#parts.some(hasChanged)) throw INDEX_CHANGED;
+    if (!this.#isValid) throw INDEX_CHANGED;
+  }
+
+  get #isValid(): boolean {
+    return (
+      !this.#shard.detached &&
+      this.#parts.every(({ segment, generation }) => segment.generation === generation)
+    );
   }
 
   /** No read may be running. */
@@ -366,22 +376,27 @@ export class IndexView {
     }
   }
 
+  /** @param onRead - Called for each record that was not in the record cache. */
   async #readLive(
     storeKeys: readonly Buffer[],
-    readCached?: (storeKey: Buffer) => Uint8Array | undefined,
+    onRead?: (i: number, stored: Uint8Array) => void,
   ): Promise<(Uint8Array | undefined)[]> {
-    const { store, points } = this.#shard.context;
-    const isFew = storeKeys.length <= MAX_SYNCHRONOUS_READS;
-    const cold: number[] = [];
-    const values = storeKeys.map((storeKey, i) => {
-      const value = readCached?.(storeKey) ?? (isFew ? points.tryGet(storeKey) : undefined);
-      if (value === undefined) cold.push(i);
-      return value ?? undefined;
+    const { store, points, records } = this.#shard.context;
+    const values: (Uint8Array | undefined)[] = storeKeys.map((storeKey) => records.get(storeKey));
+    if (!values.includes(undefined)) return values;
+    const missed = [...values.keys()].filter((i) => values[i] === undefined);
+    const isFew = missed.length <= MAX_SYNCHRONOUS_READS;
+    const cold = missed.filter((i) => {
+      const stored = isFew ? points.tryGet(storeKeys[i] as Buffer) : undefined;
+      values[i] = stored ?? undefined;
+      return stored === undefined;
     });
-    if (cold.length === 0) return values;
-    const coldKeys = cold.map((i) => storeKeys[i] as Buffer);
-    const read = await (isFew ? points.getMany(coldKeys) : getAll(store, coldKeys));
-    for (const [at, i] of cold.entries()) values[i] = read[at];
+    if (cold.length > 0) {
+      const coldKeys = cold.map((i) => storeKeys[i] as Buffer);
+      const read = await (isFew ? points.getMany(coldKeys) : getAll(store, coldKeys));
+      for (const [at, i] of cold.entries()) values[i] = read[at];
+    }
+    for (const i of missed) if (values[i] !== undefined) onRead?.(i, values[i]);
     return values;
   }
 
