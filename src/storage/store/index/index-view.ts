@@ -12,15 +12,21 @@
  * the checksum of the right version.
  */
 
+import { partitionPoint } from '../../../common/binary-search.js';
 import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
 import { NameMap, NameSet } from '../../../common/map-key.js';
 import { type BucketRange, contains } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import { BUCKETS } from '../../../shard/slot.js';
-import type { StorePage, StoreRange, StoreSnapshot } from '../../engine/ordered-store.js';
+import type {
+  StoreIterator,
+  StorePage,
+  StoreRange,
+  StoreSnapshot,
+} from '../../engine/ordered-store.js';
 import { reportCorruption, type ShardAccess } from '../context.js';
-import { dataKey } from '../encoding/keys.js';
+import { dataKey, INDEX_RANGE } from '../encoding/keys.js';
 import { crcOfStored, dataKeyLength, decodeKeyMeta } from '../encoding/records.js';
 import type { CachedKey } from '../overlay/cached-records.js';
 import type { PageView, UnflushedPages } from '../pages/page-store.js';
@@ -32,6 +38,7 @@ import {
   decodeDocumentKey,
   decodeProgress,
   decodeRow,
+  keyAfter,
   openRecord,
   Posting,
   type Progress,
@@ -65,7 +72,7 @@ type OnDamage = (segment: Segment, bucket: number) => void;
 const MAX_SYNCHRONOUS_READS = 32;
 /** A read runs on past the end of its range, so the first one is small. */
 const FIRST_PAGE_RECORDS = 16;
-const PAGE_GROWTH = 8;
+const PAGE_GROWTH = 4;
 const MAX_PAGE_RECORDS = 2048;
 const READ_AHEAD_BYTES = 256 * 1024;
 /** The most that one batch of rows may hold. */
@@ -81,6 +88,7 @@ export class IndexView {
   readonly #definition: IndexDefinition;
   readonly #parts: readonly Part[];
   readonly #snapshot: StoreSnapshot;
+  readonly #keysOnly: StoreIterator;
   readonly #unflushedPages: UnflushedPages;
   /** FLUSHDB's watermark of each bucket, or null if there is none. */
   readonly #clearedUpTo: Float64Array | null = null;
@@ -115,6 +123,11 @@ export class IndexView {
         shard.counters.clearedUpTo(bucket, 0),
       );
     this.#snapshot = store.snapshot();
+    this.#keysOnly = this.#snapshot.iterate({
+      ...INDEX_RANGE,
+      keysOnly: true,
+      readAheadBytes: READ_AHEAD_BYTES,
+    });
     for (const { segment } of parts) {
       this.#onReplacing(segment.replacing);
       segment.readers.add(this.#onReplacing);
@@ -187,12 +200,9 @@ export class IndexView {
   async *postings(ranges: readonly TermRange[]): AsyncGenerator<Posting[], void> {
     for (const { segment, range: buckets } of this.#parts) {
       for (const terms of ranges) {
-        for await (const page of this.#pages({
-          ...segment.keys.postings(terms, buckets),
-          keysOnly: true,
-        })) {
+        for await (const page of this.#postingKeys(segment.keys.postings(terms, buckets))) {
           const postings: Posting[] = [];
-          for (const [storeKey] of page) {
+          for (const storeKey of page) {
             const posting = new Posting(storeKey);
             if (contains(buckets, posting.bucket) && !this.pending.has(posting.key))
               postings.push(posting);
@@ -335,9 +345,10 @@ export class IndexView {
   }
 
   /** No read may be running. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     for (const { segment } of this.#parts) segment.readers.delete(this.#onReplacing);
-    return this.#snapshot.close();
+    await this.#keysOnly.close();
+    await this.#snapshot.close();
   }
 
   #toDocument(document: DocumentKey, meta: KeyMeta, stored: Buffer, newer?: UnflushedPages) {
@@ -376,7 +387,30 @@ export class IndexView {
     }
   }
 
-  /** @param onRead - Called for each record that was not in the record cache. */
+  /**
+   * Reads through one iterator that omits the values. The view's own would create a buffer for each,
+   * which costs as much as the key. Several ranges can be read by turns, but not concurrently.
+   */
+  async *#postingKeys({ gte, lt }: StoreRange): AsyncGenerator<Uint8Array[], void> {
+    let from = gte;
+    for (
+      let count = FIRST_PAGE_RECORDS;
+      ;
+      count = Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS)
+    ) {
+      this.#keysOnly.seek(from);
+      const keys = (await this.#keysOnly.next(count)).map(([storeKey]) => storeKey);
+      const inRange = partitionPoint(
+        keys.length,
+        (i) => Buffer.compare(keys[i] as Uint8Array, lt) < 0,
+      );
+      if (inRange > 0) yield keys.slice(0, inRange);
+      if (inRange < keys.length || keys.length === 0) return;
+      from = keyAfter(keys.at(-1) as Uint8Array);
+    }
+  }
+
+  /** @param onRead - Called for each record that the thread pool has read, and that is not cached therefore. */
   async #readLive(
     storeKeys: readonly Buffer[],
     onRead?: (i: number, stored: Uint8Array) => void,
@@ -389,14 +423,18 @@ export class IndexView {
     const cold = missed.filter((i) => {
       const stored = isFew ? points.tryGet(storeKeys[i] as Buffer) : undefined;
       values[i] = stored ?? undefined;
+      // No batch can complete between a synchronous read and this line.
+      if (stored) records.set(storeKeys[i] as Buffer, stored);
       return stored === undefined;
     });
     if (cold.length > 0) {
       const coldKeys = cold.map((i) => storeKeys[i] as Buffer);
       const read = await (isFew ? points.getMany(coldKeys) : getAll(store, coldKeys));
-      for (const [at, i] of cold.entries()) values[i] = read[at];
+      for (const [at, i] of cold.entries()) {
+        values[i] = read[at];
+        if (read[at] !== undefined) onRead?.(i, read[at]);
+      }
     }
-    for (const i of missed) if (values[i] !== undefined) onRead?.(i, values[i]);
     return values;
   }
 
