@@ -14,6 +14,8 @@ export const MAX_TERM_BYTES = 256;
 
 /** The largest `offset + count` of LIMIT, and the largest `k` of KNN. */
 export const MAX_SEARCH_RESULTS = 10_000;
+/** How far TIMEOUT can raise the node's default. A running query keeps a view of the store open. */
+export const MAX_SEARCH_TIMEOUT_MS = 60_000;
 /** What one query may hold in one shard: candidates, the best matches, and their documents. */
 export const MAX_SEARCH_MEMORY_BYTES = 32 * MIB;
 

@@ -12,7 +12,7 @@ import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { MAX_REPLY_BYTES } from '../../api/limits.js';
 import { errorReply, OK, type Reply, replyBytes, setReply } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
-import type { IndexStats } from '../../api/search.js';
+import { type IndexStats, MAX_SEARCH_TIMEOUT_MS } from '../../api/search.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { needsClusterVersion, type RkvError, toRkvError } from '../../common/errors.js';
 import type { StepRunner } from '../../common/steps.js';
@@ -37,7 +37,13 @@ import { parseSearch } from '../../kv/search/search-args.js';
 import type { Search, SearchResult } from '../../kv/search/types.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
-import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';
+import {
+  executeAsync,
+  isPatient,
+  type Routed,
+  type RoutedResponse,
+  type Router,
+} from '../router/types.js';
 import type { CatalogVersion } from './catalog-cache.js';
 import { dropIndex } from './drop-index.js';
 import { IndexReader, type IndexReaderDeps, isRestart, type Restart } from './index-reader.js';
@@ -269,7 +275,12 @@ export class SearchRouter implements Router {
     const { user } = routed;
     let settings = routed;
     if (search.timeoutMs !== null) {
-      const deadline = Math.min(routed.deadline, routing.clock.monotonic() + search.timeoutMs);
+      const now = routing.clock.monotonic();
+      // The node's default timeout can be raised, but a deadline that the client has set cannot.
+      const latest = isPatient(routed.requester)
+        ? Math.max(routed.deadline, now + MAX_SEARCH_TIMEOUT_MS)
+        : routed.deadline;
+      const deadline = Math.min(latest, now + search.timeoutMs);
       settings = { ...routed, deadline: deadline as MonoMs, requester: undefined };
     }
     const permit = await this.#limits.acquire(index, search, settings);

@@ -20,7 +20,7 @@ const TURNS_PER_ITERATION = 2;
 
 const TIMED_OUT = new RkvError(
   'TIMEOUT',
-  'the query did not finish in time (TIMEOUT, or --request-timeout-ms); make it more selective',
+  'the query did not finish in time; make it more selective, or give it a longer TIMEOUT',
 );
 const TOO_MANY = new RkvError(
   'OVERLOADED',

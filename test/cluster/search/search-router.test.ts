@@ -124,6 +124,17 @@ const SEARCH = 'FT.SEARCH orders * NOCONTENT';
 const BOTH = [2, 'order:0', 'order:128'];
 
 describe('a search', () => {
+  it("may raise the node's timeout with TIMEOUT, but not its client's deadline", async () => {
+    const { run, state } = setup();
+    const deadline = 5000 as MonoMs;
+    const requester = { hasLeft: false, isPatient: true };
+    await run(`${SEARCH} TIMEOUT 999999`, { deadline, requester });
+    expect(state.sent.at(-1)?.deadline).toBeGreaterThanOrEqual(60_000);
+    expect(state.sent.at(-1)?.deadline).toBeLessThan(61_000);
+    await run(`${SEARCH} TIMEOUT 999999`, { deadline });
+    expect(state.sent.at(-1)?.deadline).toBe(deadline);
+  });
+
   it("goes to every shard in the client's read mode, and reads the catalog only once", async () => {
     const { run, state } = setup();
     for (let i = 0; i < 2; i++) expect(await run(SEARCH, { read: LEASE })).toEqual(BOTH);
