@@ -62,7 +62,8 @@ it('raft.ts converges, with one replica restored from a snapshot', async () => {
 it('product-search finds products, and no longer finds one that is sold out', async () => {
   const { code, output } = await run(...TSX, 'examples/product-search/main.ts');
   expect(code, output).toBe(0);
-  expect(output).toMatch(/^Running: 4 found\n {2}Running socks/);
+  // The ranking depends on the shards, each of which has its own statistics.
+  expect(output).toContain('Running: 4 found\n');
   expect(output).toContain('up to $150: 2 found\n  Dry bag, $25\n  Rain jacket, $140\n');
   expect(output).toContain('page 2: 5 found\n  Rain jacket, $140\n  Hiking boot, $180\n');
   expect(output).toContain('is sold: 2 found\n  Trail runner, $120\n  Hiking boot, $180\n');
