@@ -8,8 +8,10 @@ import { OK } from '../../api/reply.js';
 import { requestBytes } from '../../api/request.js';
 import { MAX_CATALOG_BYTES } from '../../api/search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
+import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { type Access, SCAN_ALL, scanPrefix } from '../access/access.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
+import type { Txn } from '../handler/txn.js';
 import { CATALOG_TOO_LARGE, Catalog } from '../search/catalog.js';
 import { createDefinition } from '../search/definition.js';
 import { parseSchema } from '../search/schema.js';
@@ -21,6 +23,8 @@ export const FETCH_CATALOG = 'rkv.indexes';
 export type FetchedCatalog = readonly [revision: number, definitions: readonly Uint8Array[] | null];
 
 export const DROP_INDEX = 'rkv.dropindex';
+/** Unlike FT.CREATE and FT.DROPINDEX, it is idempotent, so restores and imports can repeat it. */
+export const SET_INDEX = 'rkv.setindex';
 
 // These texts have no prefix in Redis, and clients compare them. FT.INFO and FT.SEARCH have their own.
 const INDEX_EXISTS = new CommandError('Index already exists', 'BUSY_KEY');
@@ -62,6 +66,16 @@ function schemaArgs(args: Args): Args {
   return args.slice(1);
 }
 
+/** @param args - Those of FT.CREATE. */
+function newDefinition(txn: Txn, args: Args): IndexDefinition {
+  const schema = schemaArgs(args);
+  txn.charge(requestBytes({ args }) * PARSE_STEPS_PER_BYTE);
+  return createDefinition(indexName(args), schema, `${txn.now} ${txn.random.below(2 ** 32)}`);
+}
+
+const areEqual = (a: Args, b: Args): boolean =>
+  a.length === b.length && a.every((value, i) => Buffer.compare(value, arg(b, i)) === 0);
+
 const SEARCH = { group: 'search', usesCatalog: true, accesses: () => [] } as const;
 const READ = { ...SEARCH, flags: ['readonly', 'noscript', 'no_multi'] } as const;
 const OUTSIDE_MULTI = 'Not allowed in MULTI or a script.';
@@ -84,10 +98,7 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
       const name = indexName(args);
       const catalog = new Catalog(txn);
       if (catalog.has(name)) throw INDEX_EXISTS;
-      const schema = schemaArgs(args);
-      txn.charge(requestBytes({ args }) * PARSE_STEPS_PER_BYTE);
-      const nonce = `${txn.now} ${txn.random.below(2 ** 32)}`;
-      catalog.add(createDefinition(name, schema, nonce));
+      catalog.add(newDefinition(txn, args));
       return OK;
     },
   },
@@ -174,6 +185,28 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
       if (catalog.get(name)?.id !== id) throw NO_INDEX_TO_DROP;
       if (!isCheck) catalog.delete(name);
       return id;
+    },
+  },
+  {
+    name: SET_INDEX,
+    arity: -2,
+    ...rkvCommand('write', 'denyoom', 'noscript', 'no_multi'),
+    since: '1.1.0',
+    usesCatalog: true,
+    allowsFullDisk: (args) => args.length === 1,
+    complexity: 'O(N) with N fields',
+    summary:
+      'Creates an index, replacing one of the same name unless it is identical. Without a definition, removes it.',
+    usage: 'index [argument of FT.CREATE ...]',
+    // The admin right alone allows a full restore.
+    accesses: () => [],
+    handler(txn, args) {
+      const [name, schema] = [indexName(args), schemaArgs(args)];
+      const catalog = new Catalog(txn);
+      if (areEqual(catalog.get(name)?.args ?? [], schema)) return OK;
+      catalog.delete(name);
+      if (schema.length > 0) catalog.add(newDefinition(txn, args));
+      return OK;
     },
   },
 ];

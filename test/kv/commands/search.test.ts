@@ -71,6 +71,18 @@ it('RKV.DROPINDEX drops only the index with the given ID', () => {
   expect(keyspace.run('rkv.indexes', 0)).toEqual([0, null]);
 });
 
+it('RKV.SETINDEX keeps an identical index, and replaces another only by a valid one', () => {
+  const keyspace = withIndexes('a');
+  const [original] = definitions(keyspace);
+  expect(keyspace.run('rkv.setindex', 'a', ...SCHEMA)).toBe('OK');
+  expect(keyspace.run('rkv.setindex', 'a', 'SCHEMA')).toMatch(/^-/);
+  expect(definitions(keyspace)).toEqual([original]);
+  expect(keyspace.run('rkv.setindex', 'a', 'SCHEMA', 'total', 'NUMERIC')).toBe('OK');
+  expect(definitions(keyspace).map(({ args }) => args.join(' '))).toEqual(['SCHEMA total NUMERIC']);
+  for (const name of ['a', 'missing']) expect(keyspace.run('rkv.setindex', name)).toBe('OK');
+  expect(names(keyspace)).toEqual([]);
+});
+
 it('a flush in a script drops the indexes if it clears database 0', () => {
   const flush = (keyspace: MemoryKeyspace, name: string, database: number) =>
     keyspace.execute({ ...command('eval', `return redis.call('${name}')`, 0), database });

@@ -48,6 +48,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   ...testedIn('test/integration/search-commands.test.ts', commandsOf('search')),
   'rkv.indexes': ['test/kv/commands/search.test.ts', 'rkv.indexes'],
   'rkv.dropindex': ['test/kv/commands/search.test.ts', 'rkv.dropindex'],
+  'rkv.setindex': ['test/kv/commands/search.test.ts', 'rkv.setindex'],
   'function|kill': ['test/integration/long-command-operations.test.ts', 'kills a runaway function'],
   'function|help': ['test/integration/scripting.test.ts', 'FUNCTION HELP'],
   'rkv.functions': ['test/cluster/router/function-cache.test.ts', 'reads the store once'],
