@@ -5,7 +5,7 @@ import { RkvError } from '../../src/common/errors.js';
 export default class MigrateAbort extends ImportCommand<typeof MigrateAbort> {
   static override summary = 'Give up a migration, and delete what it copied';
   static override description =
-    'Ends "rkv migrate follow", deletes the imported keys and function libraries, and makes rkv writable. ' +
+    'Ends "rkv migrate follow", deletes the imported keys, function libraries and search indexes, and makes rkv writable. ' +
     'With --from, it first checks that Redis still has its data, and also lifts the pause of an interrupted cutover.';
   static override examples = ['<%= config.bin %> migrate abort --from redis://localhost:6379'];
   static override flags = sourceFlags;
@@ -41,6 +41,8 @@ export default class MigrateAbort extends ImportCommand<typeof MigrateAbort> {
       );
     if (result.remainingLibraries > 0)
       this.note('function libraries remain; if they came from Redis, run: rkv exec FUNCTION FLUSH');
+    if (result.remainingIndexes > 0)
+      this.note('search indexes remain; list them with: rkv exec FT._LIST');
     if (spool) this.note(`unless the importer was running, delete ${spool.path} on ${spool.host}`);
   }
 }

@@ -9,7 +9,7 @@ export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
   static override summary = 'Compare all keys with those of Redis';
   static override description =
     'Reads every key on both sides, and writes nothing. It works while rkv follows Redis, after the cutover, ' +
-    'and after "rkv import". Exits with 8 if any keys differ.';
+    'and after "rkv import". Exits with 8 if any keys differ, or if rkv lacks a function library or a search index.';
   static override examples = ['<%= config.bin %> migrate verify --from redis://localhost:6379'];
   static override flags = {
     ...migrationFlags,
@@ -20,7 +20,8 @@ export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
     }),
     'wait-timeout': waitTimeoutFlag,
     'skip-unsupported': Flags.boolean({
-      description: 'Accept missing keys of types and databases that rkv lacks',
+      description:
+        'Accept missing keys of types and databases that rkv lacks, and search indexes that it cannot have',
     }),
   };
 
@@ -40,7 +41,7 @@ export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
       ),
     );
     await this.print(result, { text: () => describeVerification(result) });
-    if (result.differences.length > 0 || result.libraries?.length)
+    if (result.differences.length > 0 || result.libraries?.length || result.indexes?.length)
       this.setExitCode(EXIT_DIFFERENCES);
   }
 }

@@ -7,17 +7,22 @@ export function describeVerification({
   keys,
   differences,
   libraries,
+  indexes,
   changing,
   changingKeys,
   truncated,
 }: Verification): string {
-  const outcome = `${truncated ? 'stopped after ' : ''}${count(differences.length + (libraries?.length ?? 0), 'difference')}`;
+  const total = differences.length + (libraries?.length ?? 0) + (indexes?.length ?? 0);
+  const outcome = `${truncated ? 'stopped after ' : ''}${count(total, 'difference')}`;
   const unverified =
     changing > 0 ? `; ${count(changing, 'key')} changed too often to be verified` : '';
   return [
     ...differences.map((difference) => `${difference.kind}: ${describeKey(difference)}`),
     ...(libraries?.map((name) => `library: ${name}`) ?? [
       'unverified: the function libraries, since FUNCTION LIST was refused',
+    ]),
+    ...(indexes?.map((name) => `index: ${name}`) ?? [
+      'unverified: the search indexes, since listing them was refused',
     ]),
     ...changingKeys.map((key) => `changing: ${describeKey(key)}`),
     `compared ${count(keys, 'key')}: ${outcome}${unverified}`,

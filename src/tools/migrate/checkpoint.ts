@@ -8,6 +8,7 @@ import type { CallOptions } from '../../client/types.js';
 import { RkvError } from '../../common/errors.js';
 import { runToEnd } from '../../common/steps.js';
 import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
+import { OMISSIONS } from './omissions.js';
 import {
   findMasters,
   hasHistory,
@@ -97,6 +98,15 @@ export interface Checkpoint {
   readonly peers?: readonly Address[];
   readonly omitted?: Caveats['omitted'];
   readonly uncertainWrites?: Caveats['uncertainWrites'];
+  /** Absent while the source is not known to have search indexes. */
+  readonly indexes?:
+    | {
+        /** Whether the source's may have changed since they were copied. */
+        readonly areStale: boolean;
+        /** What that copy did not carry over. */
+        readonly omitted: readonly string[];
+      }
+    | undefined;
   readonly sourceDatabase: number | null;
   readonly targetDatabase: number | null;
   /** The longest delay of a command with a relative TTL, which expires later by that much. */
@@ -145,7 +155,11 @@ export const countSkipped = (checkpoint: Checkpoint | null): number =>
 
 export const caveatsOf = (checkpoint: Checkpoint | null): Caveats => ({
   skipped: countSkipped(checkpoint),
-  omitted: checkpoint?.omitted ?? [],
+  omitted: [
+    ...(checkpoint?.omitted ?? []),
+    ...(checkpoint?.indexes?.omitted ?? []),
+    ...(checkpoint?.indexes?.areStale ? [OMISSIONS.staleIndexes] : []),
+  ],
   uncertainWrites: checkpoint?.uncertainWrites ?? null,
 });
 
@@ -236,7 +250,7 @@ function bytesBehind(checkpoint: Checkpoint | null, targets: readonly Position[]
 }
 
 /**
- * Waits until rkv has every write that the source acknowledged before this call.
+ * Waits until rkv has every write that the source acknowledged before this call, and its indexes.
  *
  * @param onSlow - Called at every poll once the wait has lasted a second.
  * @throws {RkvError} `TIMEOUT`, or `NOT_FOUND` if no import is open.
@@ -256,12 +270,13 @@ export async function awaitCaughtUp(
     const open = await readCheckpoint(client);
     if (open === null) throw new RkvError('NOT_FOUND', 'the cluster is not following Redis');
     bytes = bytesBehind(open.checkpoint, targets);
-    if (bytes === 0) return open.checkpoint as Checkpoint;
+    if (bytes === 0 && !open.checkpoint?.indexes?.areStale) return open.checkpoint as Checkpoint;
     const waitedMs = performance.now() - startedAt;
     if (waitedMs >= SLOW_MS) onSlow?.();
     if (waitedMs < timeoutMs) continue;
     const lag = bytes === Infinity ? 'not following this source' : `${bytes} bytes behind`;
-    const state = open.checkpoint?.phase === 'following' ? lag : 'still copying';
+    const progress = bytes === 0 ? 'copying the search indexes' : lag;
+    const state = open.checkpoint?.phase === 'following' ? progress : 'still copying';
     const isLost = open.checkpoint !== null && !hasKeptHistory(open.checkpoint, targets);
     throw new RkvError('TIMEOUT', `the import did not catch up in time: it is ${state}`, {
       hint: isLost

@@ -29,6 +29,12 @@ const MAX_PARSED_BYTES = 2 ** 30 - 1;
 
 const WITHOUT_EFFECT = /^(ping|replconf|s?publish|script|select|multi|exec|pfdebug)$/;
 const SLOT_MIGRATION = /^(cluster|trimslots|sflush)$/;
+/**
+ * What RediSearch and valkey-search replicate when an index or something attached to it changes.
+ * RediSearch may prefix an underscore, and has variants such as `FT._CREATEIFNX`.
+ */
+const INDEX_CHANGE = /^_?ft\._?(create|drop|alter|restore|alias|syn|internal_update)/;
+const DICTIONARY_CHANGE = /^_?ft\.dict/;
 
 /** For commands that can be split: the number of arguments before the first item, and in each item. */
 const VARIADIC: Readonly<Record<string, readonly [prefix: number, width: number]>> = {
@@ -62,6 +68,8 @@ export interface Change {
   readonly omitted: readonly string[];
   /** Describes each write that may have had another effect in Valkey. */
   readonly uncertain: readonly string[];
+  /** Whether the source's search indexes may have changed. `commands` does not include that. */
+  readonly changesIndexes: boolean;
   /** Where to resume after the change. */
   readonly end: Required<
     Pick<MasterCheckpoint, 'offset' | 'database' | 'appliedParts' | 'skipped'>
@@ -135,6 +143,16 @@ function omissionOf({ name, args }: Command): string | null {
   return null;
 }
 
+/**
+ * RediSearch normally replicates a DEL for each document of an index that is dropped with them. Early
+ * versions leave that to the replica instead, whose copy of the index must then be exact.
+ */
+function leavesDeletionsToReplica({ name, args }: Command): boolean {
+  const option = optionToken(args[1]);
+  if (name.includes('dropindex')) return option === 'DD';
+  return name.includes('drop') && !option.endsWith('KEEPDOCS');
+}
+
 /** Deleting the root becomes DEL, so that a skipped key stops being skipped. */
 function translateJsonDelete(command: Command, { keepsEmptyDocuments }: StreamInput): Command {
   if (command.name !== 'json.del' && command.name !== 'json.forget') return command;
@@ -195,9 +213,10 @@ export class CommandStream {
     maxBulkBytes: MAX_PARSED_BYTES,
     maxRequestBytes: MAX_PARSED_BYTES,
   });
-  /** These two belong to the change that is being read. */
+  /** These three belong to the change that is being read. */
   readonly #omitted: string[] = [];
   readonly #uncertain: string[] = [];
+  #changesIndexes = false;
   #readOffset: number;
   #database: number;
   #isInMulti = false;
@@ -251,7 +270,9 @@ export class CommandStream {
         commands: commands.splice(0),
         omitted: this.#omitted.splice(0),
         uncertain: this.#uncertain.splice(0),
+        changesIndexes: this.#changesIndexes,
       };
+      this.#changesIndexes = false;
       bytes = 0;
       return change;
     };
@@ -292,6 +313,16 @@ export class CommandStream {
     if (original.name === 'script' && optionToken(original.args[0]) === 'LOAD')
       this.#omitted.push(OMISSIONS.scripts);
     if (WITHOUT_EFFECT.test(original.name)) return [];
+    if (DICTIONARY_CHANGE.test(original.name)) {
+      this.#omitted.push(OMISSIONS.dictionaries);
+      return [];
+    }
+    if (INDEX_CHANGE.test(original.name)) {
+      if (leavesDeletionsToReplica(original) && this.#mapDatabase(original) !== null)
+        throw new RecopyNeeded('an index was dropped with its documents');
+      this.#changesIndexes = true;
+      return [];
+    }
     const normalized = normalizeCommand(original);
     // Libraries belong to no database, and every master of a Redis Cluster has the same ones.
     if (original.name === 'function')

@@ -2,6 +2,7 @@
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { unwrapReply } from '../../api/reply.js';
 import { isTransient, retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
@@ -24,6 +25,7 @@ import {
   WITHOUT_SOURCE_HINT,
 } from './checkpoint.js';
 import { CommandStream } from './command-stream.js';
+import { readIndexes, setIndex } from './indexes.js';
 import { readLibraries } from './libraries.js';
 import {
   findMasters,
@@ -104,7 +106,7 @@ function tryRemoveSpools(checkpoint: Checkpoint | null): SpoolLocation | null {
 }
 
 /**
- * Deletes the imported keys and libraries and the spool, and opens the cluster.
+ * Deletes the imported keys, libraries and indexes and the spool, and opens the cluster.
  *
  * @returns Whether an earlier command had done so, and what this one could not safely delete.
  * @throws {RkvError} `NOT_FOUND` after a cutover.
@@ -115,10 +117,19 @@ export async function abortImport(client: Client) {
     if (phase === 'finished') noImport();
     if (phase === 'aborted') {
       const checkpoint = await effectiveCheckpoint(client, id);
-      // With a spool, all libraries are the source's. After an earlier abort, they may be an application's.
-      if (checkpoint?.spool && !alreadyAborted) await client.call('FUNCTION|FLUSH', []);
-      const remainingLibraries = (await readLibraries(client)).length;
-      return { alreadyAborted, remainingLibraries, remainingSpool: tryRemoveSpools(checkpoint) };
+      // With a spool, all libraries and indexes are the source's. After an earlier abort, they may be an
+      // application's.
+      if (checkpoint?.spool && !alreadyAborted) {
+        await client.call('FUNCTION|FLUSH', []);
+        for (const { name } of await readIndexes(client))
+          unwrapReply(await client.execute(setIndex({ name, args: [] })));
+      }
+      return {
+        alreadyAborted,
+        remainingLibraries: (await readLibraries(client)).length,
+        remainingIndexes: (await readIndexes(client)).length,
+        remainingSpool: tryRemoveSpools(checkpoint),
+      };
     }
     await retryFor(END_TIMEOUT_MS, RETRY_MS, isRepeatable, () =>
       client.admin.backup.abortRestore(id),

@@ -59,6 +59,15 @@ export async function* scanCluster(
   } while (cursor !== null);
 }
 
+/** Sees only the indexes that the user may search. A node of 1.0.0 does not know the command. */
+async function hasIndexes(client: Client): Promise<boolean> {
+  const names = await client.call('FT._LIST', []).catch((error: RkvError) => {
+    if (error.code !== 'NOT_ALLOWED' && error.code !== 'UNKNOWN_COMMAND') throw error;
+    return [];
+  });
+  return (names as unknown[]).length > 0;
+}
+
 /**
  * The result is not a snapshot: each key, and each part of a large one, is read separately.
  *
@@ -67,6 +76,10 @@ export async function* scanCluster(
 export async function exportKeys(client: Client, options: ExportOptions): Promise<Totals> {
   if (!options.rdb && !options.prefix && (await ifAllowed(readLibraries(client)))?.length)
     options.warn('the function libraries are not exported; --format rdb includes them');
+  if (!options.prefix && (options.database ?? 0) === 0 && (await hasIndexes(client)))
+    options.warn(
+      'the search indexes are not exported; a backup includes them, and rkv import --from copies them',
+    );
   const wasIncomplete = await isPartlyRestored(client, options.database);
   if (wasIncomplete) options.onIncomplete();
   const totals = await withCompleteKeys(client, options.warn, () => writeKeys(client, options));

@@ -17,6 +17,10 @@
  * - When the streams cannot be resumed, the importer first applies all that it has received. It keeps
  *   that copy until new snapshots are durable, verified, and known to include the copy's writes.
  *
+ * Search indexes are the exception to the first rule. Snapshots and some replicated commands hold them in
+ * a module's private encoding, so the importer only notes in the checkpoint that they have changed.
+ * `#copyIndexes` then asks the source for the current ones.
+ *
  * @see docs/adr/0042-following-redis.md
  */
 
@@ -24,6 +28,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeBytesField } from '../../api/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
+import type { Command } from '../../api/request.js';
 import { retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
 import { linkSignals, sleepUnlessAborted } from '../../common/abort.js';
@@ -53,6 +58,7 @@ import { type Change, CommandStream, cannotApply } from './command-stream.js';
 import { finishImport, isCutOver, isRepeatable, noImport } from './cutover.js';
 import { checkRecords, importRecords } from './import.js';
 import { ImportSession, isImporterFenced, WRITE_OPTIONS } from './import-session.js';
+import { copyIndexes, isSameIndex, readIndexes, setIndex } from './indexes.js';
 import { readLibraries, restoreLibraries } from './libraries.js';
 import {
   findSurvivors,
@@ -61,7 +67,7 @@ import {
   type Salvage,
   spoolProblems,
 } from './lost-source.js';
-import { describeOmission } from './omissions.js';
+import { describeOmission, OMISSIONS } from './omissions.js';
 import { readRdb, verifyRdb } from './rdb-file.js';
 import type { KeyName, ReadOptions, Totals } from './records.js';
 import {
@@ -75,6 +81,7 @@ import {
 import { RecopyNeeded, ReplicationLink } from './replication.js';
 import { SeekableFile } from './seekable-file.js';
 import { SkippedKeys } from './skipped-keys.js';
+import { readSourceIndexes } from './source-indexes.js';
 import { checkHeadroom } from './source-memory.js';
 import {
   findSpool,
@@ -88,10 +95,12 @@ const MAX_BATCH_CHANGES = 1000;
 const MAX_BATCH_BYTES = 256 * 1024;
 /** Every batch carries the checkpoint, so that lists only some of a large source's nodes. */
 const MAX_STORED_PEERS = 5;
+const MAX_STORED_INDEX_OMISSIONS = 10;
 /** Later uncertain writes are only counted, since an application may send nothing else. */
 const MAX_UNCERTAIN_WARNINGS = 100;
 /** Spaces out repeated copies, since each one makes the masters fork. */
 const RECOPY_BACKOFF = new Backoff(1000, 60_000);
+const STALE_INDEXES = { areStale: true, omitted: [] };
 const IDLE_MS = 10;
 const POLL_MS = 1000;
 
@@ -194,6 +203,8 @@ export class Follower {
   readonly #seeds = new Map<string, RedisOptions>();
   /** What this process has reported as not carried over. */
   readonly #omitted = new Set<string>();
+  /** Like `#omitted`, but for indexes. These are not kept once the source has dropped the index. */
+  #omittedIndexes: readonly string[] = [];
   /** The spool that the links write to. */
   #spool: ReplicationSpool | null = null;
   #links: ReplicationLink[] = [];
@@ -466,6 +477,12 @@ export class Follower {
           hint: 'use rkv import to keep them, or delete them with: rkv exec FUNCTION FLUSH',
         },
       );
+    if ((await readIndexes(this.#client)).length > 0)
+      throw new RkvError(
+        'CONFLICT',
+        'cannot import into a cluster that is not empty: it has search indexes',
+        { hint: 'use rkv import to keep them, or drop them with: rkv exec FLUSHALL' },
+      );
     await this.#refuseAfterCutover();
     await this.#session.open();
   }
@@ -625,6 +642,8 @@ export class Follower {
     );
     try {
       if (needsCopy) await this.#receiveSnapshots(receiving.signal, signal);
+      // The source may be lost during the load, and the spool cannot stand in for it here.
+      await this.#copyIndexes();
       await this.#loadSnapshots(signal);
       await this.#follow(receiving, signal);
       throw receiving.signal.reason;
@@ -705,6 +724,11 @@ export class Follower {
     const { onUnsupported } = this.#options;
     const report = () => signal.throwIfAborted();
     const libraries: Buffer[] = [];
+    let hasIndexes = session.checkpoint.indexes !== undefined;
+    const onOmitted = (omission: string): void => {
+      if (omission === OMISSIONS.savedIndexes) hasIndexes = true;
+      else this.#reportOmission(omission);
+    };
     try {
       for (const index of candidate.masters.keys()) {
         // The function libraries are taken from the first master only.
@@ -712,7 +736,7 @@ export class Follower {
         const options = {
           onUnsupported,
           onLibrary,
-          onOmitted: this.#reportOmission,
+          onOmitted,
           onChecked: report,
         };
         await checkRecords(this.#readSnapshot(index, options, signal), {
@@ -728,6 +752,7 @@ export class Follower {
           phase: 'loading',
           maxLagMs: 0,
           uncertainWrites: null,
+          ...(hasIndexes && { indexes: STALE_INDEXES }),
         },
         [restoreLibraries(libraries, 'FLUSH')],
       );
@@ -844,8 +869,14 @@ export class Follower {
     const errors: unknown[] = [];
     this.#phase = 'following';
     this.#maxLagMs = start.maxLagMs;
-    for (;;) {
+    for (let nextIndexCopyAt = 0; ; ) {
       signal.throwIfAborted();
+      const areIndexesDue =
+        this.#session.checkpoint.indexes?.areStale && performance.now() >= nextIndexCopyAt;
+      if (areIndexesDue && receiving?.signal.aborted === false) {
+        await this.#copyIndexes();
+        nextIndexCopyAt = performance.now() + POLL_MS;
+      }
       const { masters, maxLagMs, sequence } = this.#session.checkpoint;
       const batch = takeBatch(streams, sequence, (error) => errors.push(error));
       if (errors.length > 0) receiving?.abort();
@@ -858,6 +889,40 @@ export class Follower {
       else if (receiving === null || receiving.signal.aborted) return;
       else await sleep(IDLE_MS);
     }
+  }
+
+  /**
+   * Makes rkv's indexes equal to the source's current ones, unless the source is unavailable. They may be
+   * ahead of the keys. That is harmless, since the stream has yet to announce those changes.
+   */
+  async #copyIndexes(): Promise<void> {
+    const session = this.#session;
+    const { checkpoint } = session;
+    const source = await this.#findMasters()
+      .then(async (masters) => {
+        const indexes = await readSourceIndexes(masters, checkpoint);
+        // A source that has restarted without its data has no indexes either.
+        const states = await Promise.all(masters.map(inspectMaster));
+        return hasKeptHistory(checkpoint, states) ? indexes : null;
+      })
+      .catch((error) => (error instanceof RkvError ? null : Promise.reject(error)));
+    if (source === null) return;
+    if (!checkpoint.indexes && source.definitions.length + source.omitted.length === 0) return;
+    // An importer that takes over from here must finish the copy before a cutover.
+    const run = (command: Command) => session.commit({ indexes: STALE_INDEXES }, [command]);
+    const existing = await session.retry(() => readIndexes(this.#client));
+    for (const index of source.isListed ? existing : [])
+      if (!source.definitions.some((other) => isSameIndex(index, other)))
+        await run(setIndex({ name: index.name, args: [] }));
+    const { omitted } = await copyIndexes(source, existing, run);
+    for (const omission of omitted)
+      if (!this.#omittedIndexes.includes(omission)) this.#options.warn(describeOmission(omission));
+    this.#omittedIndexes = omitted;
+    // Every batch carries the checkpoint, and a source may have thousands of indexes.
+    const stored = omitted.slice(0, MAX_STORED_INDEX_OMISSIONS);
+    if (stored.length < omitted.length)
+      stored.push(`${omitted.length - stored.length} more search indexes`);
+    await session.commit({ indexes: { areStale: false, omitted: stored } });
   }
 
   /** Halving a refused batch gets it below the limits of a transaction, or finds the change at fault. */
@@ -910,10 +975,16 @@ export class Follower {
       Math.max(this.#maxLagMs, hasRelativeTtls ? Date.now() - appliedUntil : 0);
     for (const omission of batch.flatMap(({ omitted }) => omitted)) this.#reportOmission(omission);
     const uncertainWrites = this.#reportUncertainWrites(batch);
+    // A flush drops rkv's indexes, which may be newer than the flush, or have survived it in the source.
+    const changesIndexes =
+      batch.some((change) => change.changesIndexes) ||
+      (session.checkpoint.indexes !== undefined &&
+        commands.some(({ name }) => name.startsWith('flush')));
     await session.commit(
       {
         ...this.#spoolAdoption(),
         ...this.#sourceFacts(),
+        ...(changesIndexes && { indexes: STALE_INDEXES }),
         uncertainWrites,
         masters,
         appliedUntil,

@@ -4,7 +4,11 @@
  */
 
 export const OMISSIONS = {
-  searchIndexes: 'search indexes (rkv has no FT.* commands)',
+  savedIndexes:
+    'the search indexes in the RDB file (import from the server instead, or repeat their FT.CREATE commands)',
+  staleIndexes: "the latest search indexes (the source's could not be read; compare FT._LIST)",
+  hiddenIndexOptions:
+    'any aliases of search indexes, and PHONETIC, TEMPORARY and SKIPINITIALSCAN (FT.INFO does not show them)',
   unlistedIndexes: 'any search indexes (FT._LIST was refused)',
   dictionaries: 'spell-check dictionaries',
   keyMetadata: 'metadata that modules attach to keys',
@@ -20,8 +24,8 @@ export const OMISSIONS = {
 
 /** The data types under which RediSearch and valkey-search save data outside keys. */
 const MODULE_TYPES: Readonly<Record<string, string>> = {
-  ft_index0: OMISSIONS.searchIndexes,
-  'Vk-Search': OMISSIONS.searchIndexes,
+  ft_index0: OMISSIONS.savedIndexes,
+  'Vk-Search': OMISSIONS.savedIndexes,
   scdtype00: OMISSIONS.dictionaries,
 };
 

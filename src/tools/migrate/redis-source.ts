@@ -330,26 +330,21 @@ export async function readSourceLibraries(
   for (const fields of libraries) options.onLibrary(fields.at(-1) as Buffer);
 }
 
-/** Modules whose data is in keys or search indexes, which are reported separately. */
+/** Modules whose data is in keys or search indexes, which are handled separately. */
 const KNOWN_MODULES = /^(ReJSON|json|search|bf|timeseries|vectorset|lua)$/;
 
 async function findServerOmissions(connection: RedisConnection): Promise<string[]> {
   // An ACL or a hosted service may refuse any of these commands.
   const list = (...command: Parameters<Call>) =>
     connection.call<Buffer[]>(...command).catch(() => []);
-  const [memory, modules, users, [, events], indexes] = await Promise.all([
+  const [memory, modules, users, [, events]] = await Promise.all([
     connection.info('memory'),
     connection.call('INFO', 'modules').then(String, () => ''),
     list('ACL', 'USERS'),
     list('CONFIG', 'GET', 'notify-keyspace-events'),
-    connection.call<Buffer[]>('FT._LIST').then(
-      ({ length }) => length > 0 && OMISSIONS.searchIndexes,
-      ({ code }: RkvError) => code === 'NOT_ALLOWED' && OMISSIONS.unlistedIndexes,
-    ),
   ]);
   const moduleNames = modules.match(/(?<=^module:name=)[^,]+/gm) ?? [];
   return [
-    indexes,
     ...moduleNames.map((name) => !KNOWN_MODULES.test(name) && moduleOmission(name)),
     users.length > 1 && OMISSIONS.users,
     Number(memory.number_of_cached_scripts) > 0 && OMISSIONS.scripts,

@@ -27,6 +27,7 @@ import {
 } from './checkpoint.js';
 import { compareKey, digestIfStream } from './compare-key.js';
 import { clusterDatabase, scanCluster } from './export.js';
+import { isSameIndex, readIndexes } from './indexes.js';
 import { readLibraries } from './libraries.js';
 import { CHUNK_ITEMS, type KeyName, lazyChunks, type Totals } from './records.js';
 import {
@@ -43,6 +44,7 @@ import {
   unsupportedReason,
   withRedis,
 } from './redis-source.js';
+import { displayName, readSourceIndexes } from './source-indexes.js';
 import type { KeyInfo, SourceDatabase } from './source-key.js';
 import { ifAllowed } from './target.js';
 import type { DifferenceKind, KeyCopy } from './types/value-type.js';
@@ -61,7 +63,7 @@ export interface VerifyOptions {
   readonly ttlToleranceMs: number;
   /** How long to wait for the import to catch up. */
   readonly waitTimeoutMs: number;
-  /** Whether keys may be missing if rkv has no such type or database. */
+  /** Whether keys may be missing if rkv has no such type or database, and indexes that it cannot have. */
   readonly skipUnsupported: boolean;
   readonly report: (totals: Totals) => void;
 }
@@ -73,6 +75,8 @@ export interface Verification {
   readonly differences: (KeyName & { readonly kind: DifferenceKind })[];
   /** The source's libraries that rkv lacks, or has with other code. Null if either refuses to list them. */
   libraries: string[] | null;
+  /** Like `libraries`, for search indexes. */
+  indexes: string[] | null;
   /** How many keys were written too often to be verified, and the first of them. */
   changing: number;
   readonly changingKeys: KeyName[];
@@ -202,6 +206,7 @@ export async function verifyImport(
     keys: 0,
     differences: [],
     libraries: [],
+    indexes: [],
     changing: 0,
     changingKeys: [],
     truncated: false,
@@ -345,7 +350,20 @@ export async function verifyImport(
       .map((code) => parseLibraryName(code));
   }
 
+  async function compareIndexes(): Promise<string[] | null> {
+    const databases = { sourceDatabase: redis.database, targetDatabase: options.database ?? null };
+    const { definitions, unsupported, isListed } = await readSourceIndexes(masters, databases);
+    await catchUp();
+    const actual = definitions.length > 0 ? await ifAllowed(readIndexes(client)) : [];
+    if (!isListed || actual === undefined) return null;
+    return [
+      ...definitions.filter((index) => !actual.some((other) => isSameIndex(index, other))),
+      ...(options.skipUnsupported ? [] : unsupported),
+    ].map(displayName);
+  }
+
   result.libraries = await compareLibraries();
+  result.indexes = await compareIndexes();
   const selected = redis.database;
   const databases = new Set(selected === null ? Array(MAX_USER_DATABASE + 1).keys() : [selected]);
   for (const master of masters)

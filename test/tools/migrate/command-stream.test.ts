@@ -219,3 +219,28 @@ it('restores the skipped keys as of the checkpoint, from a journal that is ahead
   const sizes = changes.map(({ end }) => new SkippedKeys(path, end.offset, () => undefined).size);
   expect(sizes).toEqual([1, 2, 0]);
 });
+
+it.each([
+  'FT.CREATE i SCHEMA a TAG',
+  '_FT._CREATEIFNX i SCHEMA a TAG',
+  'FT._ALTERIFNX i SCHEMA ADD b TAG',
+  'FT.DROPINDEX i',
+  '_FT._DROPINDEXIFX i _FORCEKEEPDOCS',
+  'FT._DROPIFX i KEEPDOCS',
+  '_FT._ALIASADDIFNX alias i',
+  '_FT.SYNUPDATE i group car auto',
+  'FT.INTERNAL_UPDATE i entry header',
+])('only notes that %s changes the indexes', (command) => {
+  expect(open()(encode(`MULTI; DEL a; ${command}; EXEC; DEL b`))).toMatchObject([
+    { commands: [{ name: 'del' }], changesIndexes: true },
+    { commands: [{ name: 'del' }], changesIndexes: false },
+  ]);
+});
+
+it.each(['FT._DROPINDEXIFX i DD', 'FT.DROP i'])(
+  'needs a new copy after %s, which leaves it to the replica to delete the documents',
+  (command) => {
+    expect(() => open()(encode(command))).toThrow(RecopyNeeded);
+    expect(toText(open({ sourceDatabase: 3 })(encode(command)))).toBe('');
+  },
+);

@@ -7,7 +7,9 @@ import type { Client } from '../../../src/client/client.js';
 import { RequestParser } from '../../../src/redis/codec/request-parser.js';
 import { reachableSource } from '../../../src/tools/migrate/checkpoint.js';
 import { OMISSIONS } from '../../../src/tools/migrate/omissions.js';
-import { findOmissions, parseRedisUrl } from '../../../src/tools/migrate/redis-source.js';
+import { parseRedisUrl } from '../../../src/tools/migrate/redis-source.js';
+import { readSourceIndexes } from '../../../src/tools/migrate/source-indexes.js';
+import { infoReply, toResp } from './index-info-replies.js';
 
 const UNKNOWN = '-ERR unknown command\r\n';
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
@@ -34,20 +36,35 @@ async function serve(replies: (port: number) => Record<string, string>) {
   return { ...parseRedisUrl(`redis://127.0.0.1:${port}`), timeoutMs: 5000, slots: '' };
 }
 
+const ALL = { sourceDatabase: null, targetDatabase: null };
+const LISTED = { 'FT._LIST': toResp(['orders']), 'FT.INFO': toResp(infoReply()) };
+const DENIED = '-NOPERM no permissions\r\n';
+
 it.each([
-  [`*1\r\n${bulk('products')}`, [OMISSIONS.searchIndexes]],
-  ['-NOPERM no permissions\r\n', [OMISSIONS.unlistedIndexes]],
-  ['*0\r\n', []],
-  [UNKNOWN, []],
+  ['no module', {}, ALL, 0, []],
+  ['no index', { 'FT._LIST': toResp([]) }, ALL, 0, []],
+  ['an index', LISTED, ALL, 1, [OMISSIONS.hiddenIndexOptions]],
+  ['a refused list', { 'FT._LIST': DENIED }, ALL, 0, [OMISSIONS.unlistedIndexes]],
+  ['a refused FT.INFO', { ...LISTED, 'FT.INFO': DENIED }, ALL, 0, ['NOPERM']],
+  ['synonyms', { ...LISTED, 'FT.SYNDUMP': toResp(['car', ['1']]) }, ALL, 0, ['synonyms']],
+  ['an index on another database', LISTED, { sourceDatabase: 3, targetDatabase: 0 }, 0, []],
+  ['a renumbered database', LISTED, { sourceDatabase: 0, targetDatabase: 3 }, 0, ['database 0']],
+  [
+    'indexes in two databases of Valkey',
+    { ...LISTED, INFO: bulk('valkey_version:9.0.0\r\ndb3:keys=1'), SELECT: '+OK\r\n' },
+    ALL,
+    1,
+    [OMISSIONS.hiddenIndexOptions, 'database 0'],
+  ],
 ])(
-  'reports search indexes if the second master answers FT._LIST with %j',
-  async (reply, omitted) => {
-    const INFO = bulk('module:name=search,ver=80000');
-    const masters = [
-      await serve(() => ({ INFO })),
-      await serve(() => ({ INFO, 'FT._LIST': reply })),
-    ];
-    expect(await findOmissions(masters)).toEqual(omitted);
+  'reads the indexes of a second master with %s',
+  async (_, replies, databases, count, omitted) => {
+    const INFO = bulk('redis_version:8.0.0');
+    const masters = [await serve(() => ({ INFO })), await serve(() => ({ INFO, ...replies }))];
+    expect(await readSourceIndexes(masters, databases)).toMatchObject({
+      definitions: Array(count).fill({ name: 'orders' }),
+      omitted: omitted.map((text) => expect.stringContaining(text)),
+    });
   },
 );
 

@@ -1,0 +1,97 @@
+/** Reads and writes a cluster's search indexes. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { bulk, unwrapReply } from '../../api/reply.js';
+import type { Command } from '../../api/request.js';
+import type { Client } from '../../client/client.js';
+import { fromByteKey } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
+import { FETCH_CATALOG, type FetchedCatalog, SET_INDEX } from '../../kv/commands/search.js';
+import { CommandError } from '../../kv/handler/errors.js';
+import { parseSchema } from '../../kv/search/schema.js';
+import { decodeDefinition } from '../../storage/store/index/definition.js';
+import { findMasters, type RedisOptions } from './redis-source.js';
+import {
+  displayName,
+  type IndexArgs,
+  indexOmission,
+  readSourceIndexes,
+  type SourceIndexes,
+} from './source-indexes.js';
+import { ifAllowed } from './target.js';
+
+/** Needs the admin right, and the right to read all keys. */
+export async function readIndexes(client: Pick<Client, 'execute'>): Promise<IndexArgs[]> {
+  try {
+    const reply = await client.execute({ name: FETCH_CATALOG, database: 0, args: [bulk('0')] });
+    return unwrapReply<FetchedCatalog>(reply)[1]?.map(decodeDefinition) ?? [];
+  } catch (error) {
+    // The node runs 1.0.0, or the cluster is still at that version.
+    if (error instanceof RkvError && ['UNKNOWN_COMMAND', 'CONFLICT'].includes(error.code))
+      return [];
+    throw error;
+  }
+}
+
+/** Creates or replaces an index. Without arguments, drops it if it exists. Idempotent. */
+export const setIndex = ({ name, args }: IndexArgs): Command => ({
+  name: SET_INDEX,
+  database: 0,
+  args: [fromByteKey(name), ...args],
+});
+
+/** Ignores differences in spelling, such as the case of keywords and explicit defaults. */
+export function isSameIndex(a: IndexArgs, b: IndexArgs): boolean {
+  try {
+    return a.name === b.name && isDeepStrictEqual(parseSchema(a.args), parseSchema(b.args));
+  } catch (error) {
+    if (error instanceof CommandError) return false;
+    throw error;
+  }
+}
+
+/** Returns why the cluster has refused an index. Throws any error that does not concern the index. */
+export function refusalOf(error: unknown): string {
+  const isRefusal =
+    error instanceof RkvError &&
+    (error.kind === 'usage' || error.code === 'CONFLICT' || error.code === 'NOT_ALLOWED');
+  if (!isRefusal) throw error;
+  return error.message.replace(/^.*import command .*? failed: /, '');
+}
+
+/**
+ * Creates a source's indexes, replacing any different ones of the same name.
+ *
+ * @param existing - The cluster's indexes.
+ * @param run - Runs a command, and rejects with its error.
+ * @returns The names of the source's indexes that the cluster now has, and what it lacks.
+ */
+export async function copyIndexes(
+  source: SourceIndexes,
+  existing: readonly IndexArgs[],
+  run: (command: Command) => Promise<unknown>,
+): Promise<{ copied: string[]; omitted: string[] }> {
+  const copied: string[] = [];
+  const omitted = [...source.omitted];
+  for (const index of source.definitions) {
+    const exists = existing.some((other) => isSameIndex(index, other));
+    const reason = exists ? null : await run(setIndex(index)).then(() => null, refusalOf);
+    if (reason === null) copied.push(displayName(index));
+    else omitted.push(indexOmission(index, reason));
+  }
+  return { copied, omitted };
+}
+
+/** Copies a server's indexes into a serving cluster, and keeps the cluster's others. */
+export async function importIndexes(
+  client: Client,
+  server: RedisOptions,
+  targetDatabase: number | null,
+): ReturnType<typeof copyIndexes> {
+  const databases = { sourceDatabase: server.database, targetDatabase };
+  const source = await readSourceIndexes(await findMasters(server), databases);
+  const existing = source.definitions.length > 0 ? await ifAllowed(readIndexes(client)) : [];
+  return copyIndexes(source, existing ?? [], (command) =>
+    client.execute(command).then(unwrapReply),
+  );
+}
