@@ -18,7 +18,7 @@ export default class BackupAbortRestore extends ClientCommand<typeof BackupAbort
       await client.admin.backup.abortRestore();
       return 'full';
     });
-    const kept = kind === 'online' ? 'keys, users or libraries' : 'users, scripts or libraries';
+    const kept = `${kind === 'online' ? 'keys, users' : 'users, scripts'}, libraries or indexes`;
     await this.print(
       { aborted: true, kind },
       { text: () => `the restore was aborted; any ${kept} that it had loaded remain` },

@@ -18,7 +18,8 @@ export default class BackupRestoreKeys extends RestoreCommand<typeof BackupResto
   static override summary = 'Restore keys into a serving cluster';
   static override description =
     'The cluster may have keys, and keeps serving. Each key appears whole, and no key is deleted. ' +
-    'The backup is verified before anything is written, so a pipe is first copied to a temporary file.\n\n' +
+    'The backup is verified before anything is written, so a pipe is first copied to a temporary file. ' +
+    'If it restores all of database 0, it also creates the missing search indexes, as with --indexes keep.\n\n' +
     'If the restore is interrupted, run the same command again: it continues where it stopped. ' +
     'With an archive, also pass the ID of the point that it printed to --at.';
   static override examples = [
@@ -70,7 +71,14 @@ export default class BackupRestoreKeys extends RestoreCommand<typeof BackupResto
     const { existing, 'dry-run': isDryRun = false } = this.flags;
     const { backup, file } = await this.index(path, this.#selection);
     await this.withClient(async (client) => {
-      const prepared = await this.planOnline(client, backup);
+      // A flush of database 0 drops the indexes. Restoring a few keys must not undo FT.DROPINDEX.
+      const { database, prefix, keys: names } = backup.selection;
+      const undoesFlush = (database ?? 0) === 0 && prefix === '' && names === undefined;
+      const prepared = await this.planOnline(
+        client,
+        backup,
+        undoesFlush ? { indexes: 'keep' } : {},
+      );
       const onExisting = this.flags['list-existing'] ? this.#listExisting : undefined;
       const state = `the ${isDryRun ? 'dry run' : 'restore'} is unfinished`;
       const rerun = RERUN + withSamePoint(point);
@@ -79,9 +87,12 @@ export default class BackupRestoreKeys extends RestoreCommand<typeof BackupResto
       const restore = await withAdvice(state, rerun, start, isRefusal);
       const keys = await withAdvice(state, rerun, async () => {
         if (!isDryRun) await Promise.all([prepared.libraries.load(), prepared.users.add()]);
-        return withTransferProgress(isDryRun ? 'counting' : 'restoring', (report) =>
+        const counts = await withTransferProgress(isDryRun ? 'counting' : 'restoring', (report) =>
           restore.run(report),
         );
+        // An earlier index would slow the writes down, and answer from a part of the keys.
+        await prepared.indexes.restore(backup.searchIndexes);
+        return counts;
       });
       await this.report(file, prepared, { kind: 'online', keys }, point);
       await withAdvice(

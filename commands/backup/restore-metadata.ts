@@ -9,11 +9,12 @@ import {
   withSamePoint,
 } from '../../src/cli/restore-command.js';
 import { toByteKey } from '../../src/common/bytes.js';
+import { ERRORS } from '../../src/common/errors.js';
 
 export default class BackupRestoreMetadata extends RestoreCommand<typeof BackupRestoreMetadata> {
-  static override summary = 'Restore only users or function libraries';
+  static override summary = 'Restore only users, function libraries or search indexes';
   static override description =
-    'Needs --add-users, --functions or both. The cluster keeps serving, and its keys do not change. ' +
+    'Needs at least one of --add-users, --functions and --indexes. The cluster keeps serving, and its keys do not change. ' +
     'Neither do the users that it already has.';
   static override examples = [
     '<%= config.bin %> backup restore-metadata monday.rkvb --add-users',
@@ -23,8 +24,8 @@ export default class BackupRestoreMetadata extends RestoreCommand<typeof BackupR
   static override flags = { ...restoreFlags, 'dry-run': dryRunFlag };
 
   async run(): Promise<void> {
-    if (!this.flags['add-users'] && !this.flags.functions)
-      this.usageError('pass --add-users, --functions or both');
+    if (!this.flags['add-users'] && !this.flags.functions && !this.flags.indexes)
+      this.usageError('pass at least one of --add-users, --functions and --indexes');
     await this.restoreFrom(this.args.source, {
       check: (client) => this.checkServing(client),
       restore: (input) => this.#restore(input),
@@ -36,11 +37,13 @@ export default class BackupRestoreMetadata extends RestoreCommand<typeof BackupR
     const { backup, file } = await this.index(path, everything);
     await this.withClient(async (client) => {
       const prepared = await this.planOnline(client, backup);
-      if (!this.flags['dry-run'])
-        await withAdvice('the restore is unfinished', RERUN + withSamePoint(point), () =>
-          Promise.all([prepared.libraries.load(), prepared.users.add()]),
-        );
+      await withAdvice('the restore is unfinished', RERUN + withSamePoint(point), async () => {
+        if (!this.flags['dry-run'])
+          await Promise.all([prepared.libraries.load(), prepared.users.add()]);
+        await prepared.indexes.restore(backup.searchIndexes);
+      });
       await this.report(file, prepared, { kind: 'online', keys: null }, point);
+      if (prepared.indexes.report.failed.length > 0) this.setExitCode(ERRORS.CONFLICT.exitCode);
     });
   }
 }

@@ -26,7 +26,7 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
     'restore finishes; if it is interrupted, run the same command again. Exits with 7 if the ' +
     'cluster has keys and with 8 if the file is damaged, in both cases without writing anything. ' +
     'A pipe is verified while it is loaded, so a damaged one leaves the restore unfinished. ' +
-    'Function libraries are loaded as with --functions update. For a cluster that has keys, use "rkv backup restore-keys".\n\n' +
+    'Function libraries are loaded as with --functions update, and search indexes as with --indexes replace. For a cluster that has keys, use "rkv backup restore-keys".\n\n' +
     'From an archive, it first replays the changes up to a point into a temporary backup. It exits with 1 if there is no such point, ' +
     'and never chooses another one. It exits with 7, and lists the candidates, if a jump of the clocks or a copy of the cluster makes the point ambiguous. ' +
     'To resume an interrupted restore, pass the ID that it printed to --at.';
@@ -43,7 +43,7 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
       description: 'Save the point as a backup file instead of restoring it. Needs no cluster.',
       helpValue: '<file>',
       helpGroup: 'ARCHIVE',
-      exclusive: ['add-users', 'functions'],
+      exclusive: ['add-users', 'functions', 'indexes'],
     }),
     force: Flags.boolean({
       description: 'With --to-file, replace the file if it exists',
@@ -102,7 +102,7 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
       rerunWith,
     };
     await this.withClient(async (client) => {
-      const prepared = await this.prepare(client, 'update');
+      const prepared = await this.prepare(client, { functions: 'update', indexes: 'replace' });
       const load = () =>
         withTransferProgress('restoring', (onProgress) =>
           restoreBackup(client.admin.backup, input, { ...options, ...prepared, onProgress }),

@@ -6,6 +6,7 @@ import type { Client } from '../client/client.js';
 import { RkvError } from '../common/errors.js';
 import type { BackupFile } from '../tools/backup/backup.js';
 import type { IndexedBackup, KeySelection } from '../tools/backup/indexed-backup.js';
+import type { IndexPolicy, IndexRestore } from '../tools/backup/indexes.js';
 import type { LibraryPolicy, LibraryRestore } from '../tools/backup/libraries.js';
 import type { UserRestore } from '../tools/backup/users.js';
 import { ClientCommand } from './client-command.js';
@@ -40,6 +41,13 @@ interface Preparation {
   readonly clusterVersion: number;
   readonly users: UserRestore;
   readonly libraries: LibraryRestore;
+  readonly indexes: IndexRestore;
+}
+
+/** What a command does without `--functions` and `--indexes`. By default, it loads neither. */
+interface DefaultPolicies {
+  readonly functions?: LibraryPolicy;
+  readonly indexes?: IndexPolicy;
 }
 
 /**
@@ -90,6 +98,11 @@ export const restoreFlags = {
     description:
       "Load the function libraries, and keep the cluster's, update those of the same name, or replace all that conflict",
     options: ['keep', 'update', 'replace'] as const,
+  })(),
+  indexes: Flags.option({
+    description:
+      "Create the search indexes, and keep or replace the cluster's of the same name; or create none",
+    options: ['keep', 'replace', 'none'] as const,
   })(),
 };
 
@@ -150,7 +163,7 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
   protected async restoreFrom(source: string, { check, restore }: RestoreSteps): Promise<void> {
     if (!(await this.isArchive(source))) return restore({ path: source });
     // Finding the point already reads its segments, so first check the connection and the rights.
-    await this.withClient((client) => this.prepare(client, null));
+    await this.withClient((client) => this.prepare(client));
     await this.withPoint(source, async (point) => {
       const backupId = await point.backupId();
       await this.withClient((client) => check(client, backupId));
@@ -187,26 +200,32 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
   }
 
   /** Also checks the user's rights, so that a restore does not fail for them at its end. */
-  protected async prepare(
-    client: Client,
-    defaultPolicy: LibraryPolicy | null,
-  ): Promise<Preparation> {
+  protected async prepare(client: Client, defaults: DefaultPolicies = {}): Promise<Preparation> {
+    const { IndexRestore } = await import('../tools/backup/indexes.js');
     const { LibraryRestore } = await import('../tools/backup/libraries.js');
     const { UserRestore } = await import('../tools/backup/users.js');
     const { functions, 'add-users': addsMissing } = this.#flags;
     const { cluster } = await client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
     const users = new UserRestore(client.admin.users, { addsMissing, timeoutMs: this.timeoutMs });
-    const libraries = new LibraryRestore(client, functions ?? defaultPolicy);
+    const libraries = new LibraryRestore(client, functions ?? defaults.functions ?? null);
+    const indexes = new IndexRestore(client, this.#flags.indexes ?? defaults.indexes ?? 'none', {
+      isDryRun: this.#flags['dry-run'] === true,
+      timeoutMs: this.timeoutMs,
+    });
     await users.list();
     if (functions !== undefined) await libraries.checkRights();
-    return { clusterVersion: cluster.version, users, libraries };
+    return { clusterVersion: cluster.version, users, libraries, indexes };
   }
 
   /** Decides which of the backup's users and libraries a serving cluster gets. Writes nothing. */
-  protected async planOnline(client: Client, backup: IndexedBackup): Promise<Preparation> {
+  protected async planOnline(
+    client: Client,
+    backup: IndexedBackup,
+    defaults?: DefaultPolicies,
+  ): Promise<Preparation> {
     const { checkClusterVersion } = await import('../tools/backup/backup.js');
     await this.checkServing(client);
-    const prepared = await this.prepare(client, null);
+    const prepared = await this.prepare(client, defaults);
     checkClusterVersion(backup.manifest, prepared.clusterVersion);
     await prepared.users.plan(backup.manifest.users);
     await prepared.libraries.plan(backup.libraries);
@@ -215,7 +234,7 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
 
   protected async report(
     backup: BackupFile,
-    { users, libraries }: Preparation,
+    { users, libraries, indexes }: Preparation,
     result: Pick<RestoreReport, 'kind' | 'keys'>,
     point: PointReport | undefined,
   ): Promise<void> {
@@ -223,6 +242,8 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
       if (enabled && noPassword)
         this.note(`warning: the backup's user '${name}' can log in without a password`);
     }
+    for (const { name, reason } of indexes.report.failed)
+      this.note(`warning: cannot create the index '${name}': ${reason}`);
     const restore: RestoreReport = {
       ...result,
       dryRun: this.#flags['dry-run'] === true,
@@ -231,6 +252,7 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
         skipped: users.skipped.map(({ name }) => name),
       },
       functions: libraries.report,
+      indexes: indexes.report,
     };
     await this.print(
       { ...backupSummary(backup), ...(point && { file: point.archive, point }), restore },

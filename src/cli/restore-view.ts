@@ -1,5 +1,6 @@
 /** Reports what a restore did with each kind of state. */
 import type { BackupFile } from '../tools/backup/backup.js';
+import type { IndexReport } from '../tools/backup/indexes.js';
 import type { LibraryReport } from '../tools/backup/libraries.js';
 import type { OnlineResult } from '../tools/backup/online-restore.js';
 import { count, describeBackup } from './transfer.js';
@@ -12,6 +13,7 @@ export interface RestoreReport {
   readonly keys: OnlineResult | null;
   readonly users: { readonly added: readonly string[]; readonly skipped: readonly string[] };
   readonly functions: LibraryReport;
+  readonly indexes: IndexReport;
 }
 
 /** The `point` field of the structured output. */
@@ -52,11 +54,11 @@ const OTHER_STATE = {
 };
 
 function describeNames(
-  lists: RestoreReport['users'] | LibraryReport,
+  lists: Readonly<Record<string, readonly string[]> & { skipped: readonly string[] }>,
   purpose: string,
   command: string,
 ): string {
-  const parts = Object.entries<readonly string[]>({ ...lists })
+  const parts = Object.entries(lists)
     .filter(([, names]) => names.length > 0)
     .map(([outcome, names]) => `${outcome} ${names.join(', ')}`);
   const advice = lists.skipped.length > 0 ? ` (${purpose}: ${command})` : '';
@@ -78,18 +80,20 @@ function describeKeys({ resumed, locks, ...outcomes }: OnlineResult): string[] {
 
 export function describeRestore(
   backup: BackupFile,
-  { kind, dryRun, keys, users, functions }: RestoreReport,
+  { kind, dryRun, keys, users, functions, indexes }: RestoreReport,
   point?: PointReport,
 ): string {
   const source = point ? `${point.archive} --at ${point.id}` : 'FILE';
   const withoutKeys = `rkv backup restore-metadata ${source}`;
   const verb = dryRun ? 'dry run: would restore' : 'restored';
+  const indexNames = { ...indexes, failed: indexes.failed.map(({ name }) => name) };
   return [
     `${verb}${kind === 'online' ? ' from' : ''} ${describeBackup(backup)}`,
     ...(point ? describePointReport(point) : []),
     ...(keys === null ? [] : describeKeys(keys)),
     `users: ${describeNames(users, 'to add them all to a cluster that has users, with their old passwords or none, even if deleted on purpose', `${withoutKeys} --add-users`)}`,
-    `function libraries: ${describeNames(functions, 'to load them, deleting any that conflict', `${withoutKeys} --functions replace`)}`,
+    `function libraries: ${describeNames({ ...functions }, 'to load them, deleting any that conflict', `${withoutKeys} --functions replace`)}`,
+    `search indexes: ${describeNames(indexNames, 'to create them, replacing any of the same name', `${withoutKeys} --indexes replace`)}`,
     ...OTHER_STATE[kind],
   ].join('\n  ');
 }

@@ -5,6 +5,7 @@ import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { isFunctionStore } from '../../kv/scripting/function-store.js';
 import { isScriptStore } from '../../kv/scripting/script-store.js';
+import { isCatalog } from '../../kv/search/catalog.js';
 import {
   type BackupKey,
   compareChunks,
@@ -95,7 +96,7 @@ async function* addElements(view: KeyView, group: GroupId, key: StoredKey, chunk
 
 /** False for the keys of health probes. */
 export const isBackedUp = (key: KeyRef): boolean =>
-  key.database !== PROBE_DATABASE || isScriptStore(key) || isFunctionStore(key);
+  key.database !== PROBE_DATABASE || isScriptStore(key) || isFunctionStore(key) || isCatalog(key);
 
 async function* bucketChunks(view: KeyView, group: GroupId, bucket: number) {
   const chunk = new ChunkBuilder(bucket);

@@ -21,13 +21,16 @@ import {
 } from '../../api/limits.js';
 import { bulk, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
+import { fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { clampTime } from '../../kv/commands/expiry.js';
+import { SET_INDEX } from '../../kv/commands/search.js';
 import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
+import { catalogDefinitions, isCatalog } from '../../kv/search/catalog.js';
 import { findValueType, valueType } from '../../kv/types/registry.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
 import type { Revision } from '../../shard/ids.js';
@@ -99,7 +102,8 @@ const isSupported = (key: BackupKey): boolean =>
   (key.database <= MAX_USER_DATABASE ||
     key.database === IDEMPOTENCY_DATABASE ||
     isScriptStore(key) ||
-    isFunctionStore(key));
+    isFunctionStore(key) ||
+    isCatalog(key));
 
 /** A leader that failed to decode an element would take its own store for corrupt. */
 function checkElements({ type, elements }: BackupKey): void {
@@ -204,6 +208,8 @@ export class RestoreService {
     await Promise.all(scripts.map(({ owner, source }) => run('script|load', [source], owner)));
     const libraries = librarySources(keys.find(isFunctionStore)?.elements ?? []);
     await Promise.all(libraries.map((source) => run('function|load', [bulk('REPLACE'), source])));
+    for (const { name, args } of catalogDefinitions(keys.find(isCatalog)?.elements ?? []))
+      await run(SET_INDEX, [fromByteKey(name), ...args]);
   }
 
   /**

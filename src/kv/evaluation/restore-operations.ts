@@ -179,7 +179,7 @@ export class RestoreOperations {
   }
 
   #shouldLoad(ref: KeyRef, key: BackupKey, expiresAt: number | null): boolean {
-    // Scripts and functions are restored with SCRIPT LOAD and FUNCTION LOAD.
+    // Scripts, functions and indexes are restored with SCRIPT LOAD, FUNCTION LOAD and RKV.SETINDEX.
     if (ref.database === PROBE_DATABASE) return false;
     // A collection is loaded or skipped as a whole, even if it expires in between.
     if (key.isContinuation) {

@@ -1,6 +1,7 @@
 /** Rebuilds a chain's states in a scratch store. See docs/internals/archive.md#restore. */
 import { createHash } from 'node:crypto';
 import type { BackupManifest } from '../../api/backup.js';
+import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { ChangeBatch } from '../../cluster/backup/change-record.js';
 import { isBackedUp, readChunks } from '../../cluster/backup/read-chunks.js';
 import { initialDescriptor } from '../../cluster/membership/initial-groups.js';
@@ -11,6 +12,7 @@ import { applyBatches } from '../../kv/apply.js';
 import type { KeyWrite, TreeWrite, WriteBatch } from '../../kv/entry/types.js';
 import { STRING } from '../../kv/handler/txn.js';
 import { prefetchBatches } from '../../kv/loading/prefetch.js';
+import { isCatalog } from '../../kv/search/catalog.js';
 import { createStateMachine, type StateMachine } from '../../kv/state-machine.js';
 import { leafBytesFor, newTree } from '../../kv/tree-write.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
@@ -112,6 +114,8 @@ export class Replayer {
   readonly #loadedElements = new Map<number, number>();
   #lastMark: BackupManifest;
   #clusterRevision: number;
+  /** An archive records the cluster version only at marks, and an index can precede the next one. */
+  #hasWrittenCatalog = false;
 
   private constructor(
     node: NodeState,
@@ -191,6 +195,7 @@ export class Replayer {
     for (const item of items) {
       if (item.kind === 'batch') {
         checkKnownKeys(item.batch);
+        this.#hasWrittenCatalog ||= item.batch.writes.some(isCatalog);
         step.push(item.batch);
         for (const { tree } of item.batch.writes) writes += 1 + (tree?.edits.length ?? 0);
         this.#clusterRevision = Math.max(this.#clusterRevision, item.revision);
@@ -209,8 +214,10 @@ export class Replayer {
 
   /** Describes the current state as a backup. */
   manifest(point: Point): BackupManifest {
+    const clusterVersion = Math.max(this.#lastMark.clusterVersion ?? 0, SEARCH_CLUSTER_VERSION);
     return {
       ...this.#lastMark,
+      ...(this.#hasWrittenCatalog && { clusterVersion }),
       id: backupIdOf(this.#fullBackupId, point),
       createdAt: point.time,
       revision: this.#clusterRevision,

@@ -21,6 +21,7 @@ import {
   isFunctionStore,
   storedLibraries,
 } from '../../kv/scripting/function-store.js';
+import { catalogDefinitions, isCatalog } from '../../kv/search/catalog.js';
 import {
   type BackupChunk,
   decodeChunkHeader,
@@ -29,6 +30,7 @@ import {
 } from '../../rpc/codec/backup-chunk.js';
 import { keyBucket } from '../../shard/slot.js';
 import { createOutputFile, fileError } from '../output-file.js';
+import type { IndexRestore } from './indexes.js';
 import type { LibraryRestore } from './libraries.js';
 import type { UserRestore } from './users.js';
 
@@ -49,9 +51,10 @@ interface RestoreOptions extends TransferOptions {
   readonly bumpRevision: number;
   /** Of the target. A backup of a higher version is refused. */
   readonly clusterVersion: number;
-  /** Without these, the nodes get all of the backup's users and libraries. */
+  /** Without these, the nodes get all of the backup's users, libraries and indexes. */
   readonly users?: UserRestore;
   readonly libraries?: LibraryRestore;
+  readonly indexes?: IndexRestore;
   /** Follows "run the restore again" in a hint, if a rerun needs flags to select the same backup. */
   readonly rerunWith?: string;
 }
@@ -146,10 +149,14 @@ export async function* readChunks(
 type Chunks = AsyncIterable<{ readonly bucket: number; readonly chunk: Buffer }>;
 
 /**
- * Restarting or aborting a restore does not remove scripts and functions, so they wait for the checksum.
- * They are the last keys of bucket 0. The nodes load the libraries that remain in the chunks.
+ * Restarting or aborting a restore does not remove scripts, functions and indexes, so they wait for the
+ * checksum. They are the last keys of bucket 0. The nodes load those that remain in the chunks.
  */
-async function* withScriptsLast(chunks: Chunks, libraries?: LibraryRestore): Chunks {
+async function* withHiddenKeysLast(
+  chunks: Chunks,
+  libraries?: LibraryRestore,
+  indexes?: IndexRestore,
+): Chunks {
   const deferred: BackupChunk[] = [];
   for await (const item of chunks) {
     const parsed = item.bucket === 0 ? parseChunk(item.chunk) : null;
@@ -158,12 +165,15 @@ async function* withScriptsLast(chunks: Chunks, libraries?: LibraryRestore): Chu
   }
   const store = deferred.flatMap(({ keys }) => keys.find(isFunctionStore)?.elements ?? []);
   const wanted = await libraries?.resolveConflicts(storedLibraries(store));
+  const catalog = deferred.flatMap(({ keys }) => keys.find(isCatalog)?.elements ?? []);
+  await indexes?.restore(catalogDefinitions(catalog));
   for (const chunk of deferred) {
-    const keys = chunk.keys.map((key) =>
-      wanted && isFunctionStore(key)
+    const keys = chunk.keys.map((key) => {
+      if (indexes && isCatalog(key)) return { ...key, elements: [] };
+      return wanted && isFunctionStore(key)
         ? { ...key, elements: filterSources(key.elements, wanted) }
-        : key,
-    );
+        : key;
+    });
     yield { bucket: 0, chunk: encodeChunk({ ...chunk, keys }) };
   }
 }
@@ -263,6 +273,7 @@ export function restoreBackup(
     clusterVersion,
     users,
     libraries,
+    indexes,
     rerunWith,
   }: RestoreOptions,
 ): Promise<BackupFile> {
@@ -282,7 +293,7 @@ export function restoreBackup(
     };
     try {
       const chunks = readChunks(reader, manifest, onProgress);
-      await loadChunks(withScriptsLast(chunks, isLoaded ? undefined : libraries), load);
+      await loadChunks(isLoaded ? chunks : withHiddenKeysLast(chunks, libraries, indexes), load);
       const firstUsers = (await users?.prepareFinish(manifest.users)) ?? manifest.users;
       await retry(timeoutMs, () => cluster.finishRestore(id, firstUsers));
     } catch (thrown) {

@@ -1,11 +1,12 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { BackupManifest } from '../../../src/api/backup.js';
-import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
+import { SEARCH_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { PROBE_DATABASE } from '../../../src/api/limits.js';
 import type { UserRecord } from '../../../src/api/users.js';
 import { epochMs } from '../../../src/common/time.js';
 import type { DatabaseClear, KeyWrite } from '../../../src/kv/entry/types.js';
 import { LIST, STRING } from '../../../src/kv/handler/txn.js';
+import { CATALOG_KEY } from '../../../src/kv/search/catalog.js';
 import { decodeChunk, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { revision } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
@@ -149,6 +150,16 @@ it('refuses an internal key of a later release, even before a mark shows the upg
   await expect((await open()).apply([batch(8, [write])])).rejects.toMatchObject({
     code: 'CONFLICT',
   });
+});
+
+it('gives a point with indexes their cluster version, even before a mark shows it', async () => {
+  const replayer = await open();
+  const version = () => replayer.manifest({ chain: 1, index: 1, time: 2000 }).clusterVersion;
+  await replayer.apply([{ kind: 'mark', mark: { ...MARK, clusterVersion: 13 } }]);
+  expect(version()).toBe(13);
+  await replayer.apply([batch(8, [{ ...set('', 'definitions'), ...CATALOG_KEY }])]);
+  expect(version()).toBe(SEARCH_CLUSTER_VERSION);
+  expect(await contents(replayer)).toEqual({ [CATALOG_KEY.key]: 'definitions' });
 });
 
 it('stops reading while the store is stalled, and fails when the store does', async () => {
