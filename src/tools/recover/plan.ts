@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { IMPORT_BACKUP_ID, isUnfinished, revisionAfterRollback } from '../../api/backup.js';
+import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { groupName } from '../../api/status.js';
 import { resetArchiveFeed } from '../../cluster/metadata/archive-lease.js';
 import {
@@ -15,6 +16,7 @@ import { must } from '../../common/assert.js';
 import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
 import { LockTable } from '../../kv/participant/lock-table.js';
+import { CATALOG_KEY } from '../../kv/search/catalog.js';
 import { contains } from '../../shard/descriptor.js';
 import { META_GROUP, nodeId } from '../../shard/ids.js';
 import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
@@ -191,6 +193,7 @@ export function buildPlan(
       nodes.slice(0, metadata.replicationFactor),
     );
   };
+  const plannedShards = shards.map(planShard);
   const plan = {
     format: FORMAT,
     createdAt,
@@ -202,12 +205,13 @@ export function buildPlan(
     })),
     lost,
     meta: describe(meta, META_GROUP, votersFirst(survivors)),
-    shards: shards.map(planShard),
+    shards: plannedShards,
     failures,
     inDoubt: transactions,
     droppedWrites: [...new Set(shards.flatMap(({ copies: [copy] }) => copy?.droppedWrites ?? []))],
     warnings: [
       ...findWarnings(repaired, meta.isComplete, locks),
+      ...warnOfCatalog(plannedShards, survivors),
       ...new Set([meta, ...shards].flatMap(warnIfQuarantined)),
     ],
     next,
@@ -271,6 +275,27 @@ function* findWarnings(
   const isLoaded = restore?.phase === 'finishing' || restore?.phase === 'finished';
   if (isLoaded && findOpenRestore(locks) > 0)
     yield 'Some slots go back to the middle of a restore, so keys may be missing or incomplete. Consider restoring that backup instead.';
+}
+
+/** The survivors may not have heard of a recent index, so this warns even if they know of none. */
+function warnOfCatalog(shards: readonly PlannedShard[], survivors: readonly Survivor[]): string[] {
+  const slot = CATALOG_KEY.bucket * SLOTS_PER_BUCKET;
+  const { fate } = must(
+    shards.find(({ slots: [first, last] }) => first <= slot && slot <= last),
+    "the catalog's shard",
+  );
+  // Every directory records a version before the cluster uses it, whereas the metadata may be old.
+  const mayHaveIndexes = survivors.some(
+    ({ dataDir }) => (dataDir.identity.clusterVersion ?? 0) >= SEARCH_CLUSTER_VERSION,
+  );
+  if (fate === 'whole' || !mayHaveIndexes) return [];
+  const effect =
+    fate === 'gone'
+      ? `The definitions of all search indexes, if there were any, are lost with slot ${slot}.`
+      : `Recent FT.CREATE and FT.DROPINDEX commands may be undone, since slot ${slot} has the definitions. Check them with \`rkv exec FT._LIST\`.`;
+  return [
+    `${effect} Create missing indexes again, or run \`rkv backup restore-metadata SOURCE --indexes keep\`.`,
+  ];
 }
 
 function warnIfQuarantined({ copies }: Choice): string[] {

@@ -2,6 +2,7 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { RestoreState } from '../../../src/api/backup.js';
+import { inProtocol, type ProtocolReply } from '../../../src/api/reply.js';
 import { warningsReport } from '../../../src/cli/recover.js';
 import { describeHealthProblem } from '../../../src/cli/status-view.js';
 import { epochMs } from '../../../src/common/time.js';
@@ -14,7 +15,7 @@ import { createSplitRequest } from '../../../src/shard/split.js';
 import { proposeMetaCommand, requestJob, requestMerge } from '../jobs.js';
 import { apply, injectBug, openCluster, plan, replicasOf, settle } from '../recovery/harness.js';
 import { runRandomRecovery } from '../recovery/random.js';
-import { command } from './client.js';
+import { command, replyText } from './client.js';
 import { forEachSeed, type Scenario } from './scenario.js';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
@@ -79,6 +80,56 @@ const call = (
 /** Returns a key of the first or second of two shards. */
 const keyIn = (shard: number, suffix: string): string =>
   KEYS.map((key) => key + suffix).find((key) => keyBucket(Buffer.from(key)) >> 7 === shard - 1)!;
+
+describe('with a search index', () => {
+  const DOCUMENTS = KEYS.slice(0, 20);
+  const create = (s: Scenario) => s.execute(command('ft.create', 'docs', 'SCHEMA', 'state', 'TAG'));
+
+  async function count(s: Scenario, state: string): Promise<string | null> {
+    const query = command('ft.search', 'docs', `@state:{${state}}`, 'LIMIT', '0', '0');
+    // The first call retries until the index is ready.
+    await s.execute(query);
+    const attempt = s.send(query);
+    await s.awaitReply(attempt);
+    return replyText(inProtocol(attempt.reply as ProtocolReply, 2));
+  }
+
+  async function setStates(s: Scenario, state: string, keys = DOCUMENTS): Promise<void> {
+    for (const key of keys) await s.execute(command('hset', key, 'state', state));
+  }
+
+  async function openIndexed(nodes: number): Promise<Scenario> {
+    const s = await openCluster({ nodes });
+    await create(s);
+    await setStates(s, 'old');
+    requestSplit(s);
+    await s.advance(3_000);
+    expect(await count(s, 'old')).toBe('20');
+    return s;
+  }
+
+  it('indexes the writes that only the logs had, and undoes a drop that the survivor missed', async () => {
+    const s = await openIndexed(3);
+    await setStates(s, 'new', DOCUMENTS.slice(0, 5));
+    await s.advance(20);
+    s.kill(1);
+    await s.advance(3_000);
+    expect(await s.execute(command('ft.dropindex', 'docs'))).toBe('OK');
+    expect(warningsReport(await recover(s, [1]))).toContain('FT.DROPINDEX commands may be undone');
+    expect([await count(s, 'old'), await count(s, 'new')]).toEqual(['15', '5']);
+  });
+
+  it('says that the definitions are lost with slot 0, and can index the remaining keys again', async () => {
+    const s = await openIndexed(5);
+    await move(s, 1, 1, 4);
+    await s.advance(5_000);
+    const recovery = await recover(s, [1]);
+    expect(recovery.shards).toMatchObject([{ fate: 'gone' }, { fate: 'kept' }]);
+    expect(warningsReport(recovery)).toContain('all search indexes, if there were any, are lost');
+    expect(await create(s)).toBe('OK');
+    expect(await count(s, 'old')).toBe(`${recovery.shards[1]!.keys}`);
+  });
+});
 
 describe('after a loss of quorum', () => {
   it('keeps the cluster settings', async () => {

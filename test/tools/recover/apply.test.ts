@@ -4,6 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { SEARCH_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import { openDataDir } from '../../../src/cluster/membership/data-dir.js';
 import {
   createInitialGroups,
@@ -160,6 +161,20 @@ it('uncordons the survivors, and says so', async () => {
   expect(plan.warnings.join()).toContain('uncordoned');
   await applyPlan(plan);
   expect((await metadataOf(1)).cordonedNodes).toEqual([]);
+});
+
+it.each([
+  [[1], 3, 'Recent FT.CREATE and FT.DROPINDEX commands may be undone'],
+  [[4], 4, 'all search indexes, if there were any, are lost'],
+  [[1, 2], 4, null],
+])('with nodes %j of %i, says what happens to the indexes', async (survivors, nodes, warning) => {
+  await bootstrap(survivors, nodes);
+  const warnings = async () => (await planRecovery(survivors.map(nodeDir))).warnings.join();
+  expect(await warnings()).not.toContain('indexes');
+  const clusterVersion = SEARCH_CLUSTER_VERSION;
+  await withNode(survivors[0]!, ({ dataDir }) => dataDir.update({ clusterVersion }));
+  if (warning === null) expect(await warnings()).not.toContain('indexes');
+  else expect(await warnings()).toContain(warning);
 });
 
 it('stops before an entry that cannot be decoded', async () => {
