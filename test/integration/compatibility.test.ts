@@ -7,6 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { SEARCH_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
 import { connect } from '../../src/client/connect.js';
 import { crc32 } from '../../src/common/checksum.js';
 import { RELEASE } from '../../src/config/release.js';
@@ -21,7 +22,7 @@ import {
   WATCHED_PREFIX,
 } from './fixture.js';
 import { type Running, waitUntilReady } from './serve.js';
-import { useSandbox } from './support.js';
+import { useSandbox, waitFor } from './support.js';
 
 const PHASES = ['stored', 'logged'];
 
@@ -117,6 +118,22 @@ describe.each(RELEASES)('written by %s', (release) => {
         if (events.length === wanted.length) break;
       }
       expect(byKey(events)).toEqual(byKey(wanted));
+    });
+
+  if (release === '1.0.0')
+    it('a data directory gets an index on its stored and its logged keys', async () => {
+      const node = await serve(unpack(release), expected.stoppedAt + 10_000);
+      const client = await adminClient(node);
+      await waitFor('the cluster version to rise', async () => {
+        return (await client.admin.status()).cluster.version >= SEARCH_CLUSTER_VERSION;
+      });
+      const redis = openRedis(node.redis);
+      onTestFinished(() => redis.disconnect());
+      await query(redis, 'FT.CREATE old SCHEMA a NUMERIC b TAG');
+      const found = await waitFor('the backfill', () =>
+        redis.call('FT.SEARCH', 'old', '@a:[1 1] @b:{2}', 'NOCONTENT'),
+      );
+      expect((found as unknown[]).sort()).toEqual([2, 'logged:small', 'stored:small']);
     });
 
   async function expectRestoredFrom(from: 'a file' | 'stdin'): Promise<void> {

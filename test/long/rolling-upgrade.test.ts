@@ -1,14 +1,11 @@
-/**
- * A rolling upgrade, from this build to a copy with higher version numbers. Once 1.0.0 is released,
- * upgrade from that release instead: `buildCommit` builds it from git history. See docs/compatibility.md.
- */
+/** A rolling upgrade from the previous release to this build. See docs/compatibility.md. */
 import { expect, it } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
-import { raisedBuild } from '../integration/raised-build.js';
 import { PROJECT, useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
 import { type Build, MixedCluster } from './release-upgrade/cluster.js';
 import { underLoad } from './release-upgrade/load.js';
+import { buildPreviousRelease, PREVIOUS_RELEASE } from './release-upgrade/previous-release.js';
 
 const sandbox = useSandbox('each');
 const certificates = useCertificates();
@@ -23,10 +20,9 @@ async function expectDeliveryFromAllNodes(cluster: MixedCluster, id: number): Pr
 }
 
 it('upgrades, rolls back and upgrades again under load', async () => {
-  const oldVersion = SUPPORTED_VERSIONS.max;
-  const newRoot = sandbox.path('raised');
-  await raisedBuild(newRoot);
-  const setup = { sandbox, certificates, oldRoot: PROJECT, newRoot };
+  const oldVersion = PREVIOUS_RELEASE.clusterVersion;
+  const newVersion = SUPPORTED_VERSIONS.max;
+  const setup = { sandbox, certificates, oldRoot: await buildPreviousRelease(), newRoot: PROJECT };
   await MixedCluster.run(setup, ['old', 'old', 'old'], (cluster) =>
     underLoad(cluster, async (progress) => {
       const { admin } = cluster.client;
@@ -73,12 +69,12 @@ it('upgrades, rolls back and upgrades again under load', async () => {
       // Upgrade for good.
       await restart(2, 'new');
       await restart(3, 'new');
-      await restart(1, 'new', oldVersion + 1);
+      await restart(1, 'new', newVersion);
       await cluster.kill(1);
       await expect(cluster.start(1, 'old')).rejects.toThrow(
         `supports versions up to ${oldVersion}`,
       );
-      await crash(1, 'new', oldVersion + 1);
+      await crash(1, 'new', newVersion);
     }),
   );
 });

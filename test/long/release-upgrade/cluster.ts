@@ -100,7 +100,7 @@ export class MixedCluster {
 
   async withRedis<T>(id: number, use: (redis: Redis) => Promise<T>): Promise<T> {
     const { tls, user: username, password } = this.security();
-    const options = { tls, username, password, retryStrategy: () => null };
+    const options = { tls, username, password, protocol: 2 as const, retryStrategy: () => null };
     const redis = new Redis(`redis://${this.address(id, 'redis')}`, options);
     return use(redis).finally(() => redis.disconnect());
   }
