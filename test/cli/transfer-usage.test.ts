@@ -13,7 +13,11 @@ it.each([
   ['backup restore-keys', 'missing.rkvb', 'Missing required flag existing'],
   ['backup restore-keys', 'missing.rkvb --existing keep --prefix=', '--prefix is empty'],
   ['backup restore-keys', 'missing.rkvb --existing keep --at c1p1', '--at needs an archive'],
-  ['backup restore-metadata', 'missing.rkvb', 'pass --add-users, --functions or both'],
+  [
+    'backup restore-metadata',
+    'missing.rkvb',
+    'pass at least one of --add-users, --functions and --indexes',
+  ],
   ['import', '--from redis://h --follow', 'Nonexistent flag: --follow'],
   ['migrate follow', '--again', 'Missing required flag from'],
   ['migrate verify', '--from redis://h --database 1', 'requires a source database'],
