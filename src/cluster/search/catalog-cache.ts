@@ -27,7 +27,7 @@ export const EMPTY_CATALOG: CatalogVersion = { revision: 0, indexes: new Map() }
 export const isListed = ({ indexes }: CatalogVersion, { name, id }: IndexDefinition): boolean =>
   indexes.get(name)?.id === id;
 
-export interface ClusterVersion {
+interface ClusterVersion {
   /** This node's view, which may lag. */
   known(): number;
   /** @throws {RkvError} If the metadata cannot be read in time. */

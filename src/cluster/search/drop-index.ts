@@ -29,7 +29,7 @@ import { executeAsync, type Routed, type RoutedResponse, type Router } from '../
 import { isListed } from './catalog-cache.js';
 import { type IndexReader, type IndexReaderDeps, isRestart } from './index-reader.js';
 
-export interface DropDeps extends Pick<IndexReaderDeps, 'routing' | 'catalog'> {
+interface DropDeps extends Pick<IndexReaderDeps, 'routing' | 'catalog'> {
   readonly router: Router;
   readonly reader: IndexReader;
 }

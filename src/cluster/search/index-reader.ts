@@ -24,7 +24,7 @@ type ValueOf<Op extends IndexOperation> = Extract<
 >['value'];
 
 /** What a client's request passes on to its operations. */
-export type ReadSettings = Omit<Routed, 'work' | 'requestId'>;
+type ReadSettings = Omit<Routed, 'work' | 'requestId'>;
 
 /** Why the sender must start over: the catalog has changed, or the shards have. */
 export type Restart = 'stale-catalog' | 'resharded';

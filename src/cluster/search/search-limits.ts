@@ -48,7 +48,7 @@ function resultBytes({ hits }: SearchResult): number {
 }
 
 /** One search's place among the running ones. */
-export interface SearchPermit {
+interface SearchPermit {
   /** The memory of the parts so far. */
   readonly bytes: number;
   /** @throws {RkvError} `OVERLOADED` or `LIMIT` if there is no memory for the part. */
