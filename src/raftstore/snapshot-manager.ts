@@ -164,8 +164,7 @@ export class SnapshotManager {
         indexTerm: descriptor.applied.term,
         formatVersion: descriptor.formatVersion,
         descriptor: encodeDescriptor(descriptor),
-        dataBytes:
-          (replica.stateMachine?.state.counts().bytes ?? 0) + store.indexes.bytes(descriptor),
+        dataBytes: this.#storedBytes(replica),
         ...(hasRatio && { compressionRatio: store.compressionRatio }),
       };
       const chunks = this.#meterChunks(group, to, node, this.#watchReads(replica, outgoing.chunks));
@@ -173,6 +172,13 @@ export class SnapshotManager {
     } finally {
       await outgoing.close();
     }
+  }
+
+  /** The size of a replica's data and secondary indexes, before compression. */
+  #storedBytes({ stateMachine }: Pick<Replica, 'stateMachine'>): number {
+    if (!stateMachine) return 0;
+    const { state } = stateMachine;
+    return state.counts().bytes + this.#context.store.indexes.bytes(state.descriptor);
   }
 
   receive(from: NodeId, header: SnapshotHeader): SnapshotSink {
@@ -185,7 +191,7 @@ export class SnapshotManager {
     if (this.#context.isLogOnly) throw new Error('the node is waiting to rebuild its store');
     this.#context.logEvent('receiving a snapshot', { group, from, index: header.index });
     const incoming = this.#context.store.receive(group, header.to, header.descriptor);
-    const replacedBytes = replica.stateMachine?.state.counts().bytes ?? 0;
+    const replacedBytes = this.#storedBytes(replica);
     const ratio = this.#context.store.tables?.isPatched ? header.compressionRatio : 1;
     const spaceGuard = new SnapshotSpaceGuard(
       this.#context,
