@@ -132,7 +132,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replace: 'visit(row);',
       },
     ],
-    caughtBy: [{ seeds: 8, focus: 'search', invariant: 'searches equal a full scan' }],
+    caughtBy: scenario('before they are purged'),
   },
   {
     name: 'index: a filling index answers',

@@ -52,6 +52,19 @@ export const INDEX_FAULTS: readonly Fault[] = [
     },
   },
   {
+    // Expired keys and fields are otherwise purged before most queries can meet them.
+    kind: 'late purges',
+    weight: 15,
+    durationMs: [1_000, 5_000],
+    inject({ nodes }) {
+      const states = nodes.flatMap((node) => node.states());
+      for (const state of states) state.nextExpiry = () => null;
+      return () => {
+        for (const state of states) Reflect.deleteProperty(state, 'nextExpiry');
+      };
+    },
+  },
+  {
     // No fault in itself, but the scrubber must not mistake an index that is changing for a damaged one.
     kind: 'scrub',
     weight: 8,

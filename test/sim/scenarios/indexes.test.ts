@@ -125,6 +125,8 @@ async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}
   const create = async (): Promise<void> => {
     await write([CREATE]);
     await awaitReady();
+    // Lets `indexes` notice, after which any backfill is a violation.
+    await scenario.advance(SETTLE_MS);
     await audit();
   };
   return {
@@ -340,6 +342,7 @@ describe.for(['split', 'merge', 'snapshot', 'restart'] as const)('a %s', (event)
   async function openWithOrders() {
     const context = await open({ indexLimits: { stepDocuments: 2 } });
     await context.write(MANY.map((key) => `HSET ${key} tags red`));
+    await context.scenario.advance(SETTLE_MS);
     return context;
   }
 
