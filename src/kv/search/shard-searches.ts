@@ -94,7 +94,7 @@ export class ShardSearches {
         this.#readView(shard, operation, search, time, budget),
       );
     } catch (error) {
-      return this.#toResult(state, operation, error);
+      return this.#toResult(shard, operation, error);
     }
   }
 
@@ -166,12 +166,13 @@ export class ShardSearches {
     return { ...this.#indexes.stats(state.descriptor, index.id), documents, failures, lastFailure };
   }
 
-  #toResult(state: ShardState, operation: IndexOperation, error: unknown): ReadResult {
+  #toResult(shard: AppliedState, operation: IndexOperation, error: unknown): ReadResult {
     if (error === LOG_TIME_BEHIND) return NEEDS_TIME;
     if (error instanceof StoreFailed) throw error;
     // Damage has been reported where it was found, and the replica is being quarantined.
-    if (state.detached || (error instanceof RkvError && error.code === 'CORRUPT')) throw REPLACED;
-    if (error === INDEX_CHANGED) return this.#notReady(state, operation);
+    if (shard.state.detached || (error instanceof RkvError && error.code === 'CORRUPT'))
+      throw REPLACED;
+    if (error === INDEX_CHANGED) return this.#notReady(shard, operation);
     if (error instanceof RkvError)
       return answer(operation, { outcome: 'failed', code: error.code, message: error.message });
     if (error instanceof CommandError) {
@@ -186,12 +187,20 @@ export class ShardSearches {
     });
   }
 
-  #notReady(state: ShardState, operation: IndexOperation): ReadResult {
+  #notReady({ state, locks }: AppliedState, operation: IndexOperation): ReadResult {
     const stats = this.#indexes.stats(state.descriptor, operation.index.id);
     const isFilling = stats.readyBuckets < stats.buckets;
     if (operation.kind === 'index-info') {
-      const documents = state.counts(0).keys;
-      return answer(operation, { outcome: 'not-ready', stats: { ...stats, documents } });
+      // An upper bound must include the keys that acknowledged transactions have yet to create.
+      const documents = locks
+        .all()
+        .reduce((sum, { keys }) => sum + keys.length, state.counts(0).keys);
+      // Even if only a backlog is in the way, the reply must not look like that of a complete index.
+      const readyBuckets = Math.min(stats.readyBuckets, stats.buckets - 1);
+      return answer(operation, {
+        outcome: 'not-ready',
+        stats: { ...stats, documents, readyBuckets },
+      });
     }
     return isFilling && this.#indexes.isWaitingForSpace
       ? answer(operation, { outcome: 'failed', code: 'FULL', message: NO_SPACE })

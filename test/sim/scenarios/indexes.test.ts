@@ -97,17 +97,18 @@ async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}
     return { release, reached: () => scenario.until('a step is held', () => held.length > 0) };
   }
 
-  /** Holds the next read of rows on node 1. */
-  function holdRowRead() {
+  /** Holds the next read of rows on a node. */
+  function holdRowRead(node = 1) {
     let resume: (() => void) | undefined;
-    const stop = delayRowReads(scenario.node(1), () => {
+    const stop = delayRowReads(scenario.node(node), () => {
       stop();
       return new Promise((resolve) => {
         resume = resolve;
       });
     });
     return {
-      release: () => scenario.node(1).running?.process.schedule(0, 'held read', () => resume?.()),
+      release: () =>
+        scenario.node(node).running?.process.schedule(0, 'held read', () => resume?.()),
       reached: () => scenario.until('a read is held', () => resume !== undefined),
     };
   }
@@ -446,6 +447,22 @@ it('counts documents exactly while some are pending', async () => {
   const [info] = await call(scenario, 1, ['FT.INFO orders']);
   expect(infoNumber(info!, 'num_docs')).toBe(2);
   claim.release();
+  await audit();
+});
+
+it('reports a backlog as indexing, with a count that is not too low', async () => {
+  const { scenario, create, write, holdRowRead, holdSteps, audit } = await open({
+    indexLimits: { delayQueriesBytes: 1 },
+  });
+  await create();
+  const claims = [1, 2, 3].map((node) => holdRowRead(node));
+  await write([`HSET ${FIRST} n 1`]);
+  for (const claim of claims) await claim.reached();
+  const commit = holdSteps(({ name, replica }) => name === 'commit' && replica.group === 1);
+  await write(['MULTI', `HSET ${SECOND} n 2`, `SET other:{a} text`, 'EXEC']);
+  const [info] = await call(scenario, 1, ['FT.INFO orders']);
+  expect([infoNumber(info!, 'indexing'), infoNumber(info!, 'num_docs')]).toEqual([1, 2]);
+  for (const held of [commit, ...claims]) held.release();
   await audit();
 });
 
