@@ -48,15 +48,32 @@ function fields(reply: Reply, hex: boolean): Buffer[] {
   return (itemsOf(reply) ?? [null]).flatMap((item) => fields(item, hex));
 }
 
-/** One line per item, with nested items separated by tabs. */
-export const replyText = (reply: Reply, hex: boolean): Buffer =>
+const toLines = (items: readonly Reply[], hex: boolean): Buffer =>
   Buffer.concat(
-    (itemsOf(reply) ?? [reply]).flatMap((item) => [
+    items.flatMap((item) => [
       ...fields(item, hex).flatMap((field, i) => (i === 0 ? [field] : [TAB, field])),
       NEWLINE,
     ]),
   );
 
-/** Like `replyText`, but a single value has no trailing newline. */
-export const replyRaw = (reply: Reply, hex: boolean): Buffer =>
-  itemsOf(reply) === null ? Buffer.concat(fields(reply, hex)) : replyText(reply, hex);
+const isMap = (reply: Reply): boolean =>
+  typeof reply === 'object' && reply !== null && 'kind' in reply && reply.kind === 'map';
+
+/** Splits a map's entry whose value is a list of maps, such as the results of FT.SEARCH. */
+function splitRecords(item: Reply): readonly Reply[] {
+  const [name = null, records] = item as readonly Reply[];
+  const isList = records !== undefined && isArrayReply(records) && records.length > 0;
+  return isList && records.every(isMap) ? records.map((record) => [name, record]) : [item];
+}
+
+/** One line per item, with nested items separated by tabs. A list of maps within a map has a line for each. */
+export function replyText(reply: Reply, hex: boolean): Buffer {
+  const items = itemsOf(reply) ?? [reply];
+  return toLines(isMap(reply) ? items.flatMap(splitRecords) : items, hex);
+}
+
+/** Exactly one line per item. A single value has no trailing newline. */
+export function replyRaw(reply: Reply, hex: boolean): Buffer {
+  const items = itemsOf(reply);
+  return items === null ? Buffer.concat(fields(reply, hex)) : toLines(items, hex);
+}
