@@ -237,7 +237,13 @@ export class NodeState {
     this.#reclaimer = new Reclaimer(this.#gc, readers, this.#pageGc);
     this.#spanGc = new SpanGc(this.#gc, this.#reclaimer);
     this.indexes = new IndexStore(
-      { ...this.#gc, records, limits, reclaimer: this.#reclaimer },
+      {
+        ...this.#gc,
+        records,
+        limits,
+        reclaimer: this.#reclaimer,
+        onRepair: options.hooks.onIndexRepair,
+      },
       segments,
       options.analyzer,
     );

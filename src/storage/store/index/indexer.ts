@@ -20,6 +20,7 @@ import { META_GROUP } from '../../../shard/ids.js';
 import { BUCKETS } from '../../../shard/slot.js';
 import { type BatchBuilder, readFirstPage, StoreFailed } from '../../engine/ordered-store.js';
 import { INDEX_RANGE } from '../encoding/keys.js';
+import type { NodeStateHooks } from '../types.js';
 import { encodeDefinition } from './definition.js';
 import {
   CLEARING,
@@ -41,7 +42,9 @@ const RETRY_MS = 500;
 const MARKER_READ_BYTES = 256 * 1024;
 const ALL_BUCKETS = Array.from({ length: BUCKETS }, (_, bucket) => bucket);
 
-export type IndexerContext = RowWriterContext & SweepContext;
+export interface IndexerContext extends RowWriterContext, SweepContext {
+  readonly onRepair: NodeStateHooks['onIndexRepair'];
+}
 
 /** What a step works on. Its failure delays only further steps on the same subject. */
 type Subject = object;
@@ -232,6 +235,7 @@ export class Indexer {
       (bucket) => segment.progress[bucket]?.phase !== 'clearing',
     );
     this.repairs += damaged.length;
+    if (damaged.length > 0) this.#context.onRepair?.(segment.definition.name, damaged);
     segment.generation++;
     segment.damaged.clear();
     for (const bucket of [...unwanted, ...damaged]) {

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { groupId, replicaId, revision } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import { encodeDescriptor } from '../../../../src/storage/store/encoding/descriptor.js';
@@ -13,7 +13,16 @@ import {
   until,
   updateCollection,
 } from '../collection-helpers.js';
-import { damage, del, descriptorAt, GROUP, killable, put, refFor } from '../helpers.js';
+import {
+  damage,
+  del,
+  descriptorAt,
+  GROUP,
+  killable,
+  put,
+  recordingHooks,
+  refFor,
+} from '../helpers.js';
 import {
   countIndexRecords,
   expectIntact,
@@ -451,6 +460,19 @@ describe('damage to an index', () => {
       expect(node.analyzer.analyzed.length).toBeLessThan(35);
     },
   );
+
+  it('is reported with its index and bucket', async () => {
+    const onIndexRepair = vi.fn();
+    const { state, shard, store } = await openIndexedShard({
+      hooks: { ...recordingHooks(), onIndexRepair },
+    });
+    await load(shard, 1);
+    await settle(state);
+    await damage(store, once('P'), () => null);
+    await state.scrub(GROUP, { bytesPerSecond: Infinity });
+    await until(() => state.indexes.repairs === 1);
+    expect(onIndexRepair.mock.calls).toEqual([['docs', [refFor('doc:0').bucket]]]);
+  });
 
   it('is found by the scrubber: a leaked posting', async () => {
     const node = await openDamaged('P', (value) => value);
