@@ -34,10 +34,16 @@ export class Semaphore {
     this.#limits = limits;
   }
 
+  /** Takes a permit if one is free. The holder must call `release` exactly once. */
+  tryAcquire(): boolean {
+    if (this.#acquired >= this.#limits.permits) return false;
+    this.#acquired++;
+    return true;
+  }
+
   /** Grants a permit or queues the waiter. Returns false if the queue is full. */
   acquire(waiter: SemaphoreWaiter): boolean {
-    if (this.#acquired < this.#limits.permits) {
-      this.#acquired++;
+    if (this.tryAcquire()) {
       waiter.onAcquired();
       return true;
     }

@@ -1,4 +1,15 @@
-/** Shares a node's time and memory among its running searches. */
+/**
+ * Shares a node's time and memory among its running searches. A query is one search for each shard.
+ *
+ * Each running search holds a view of the store and a page of rows, so their number is limited. With a
+ * single limit, a few broad queries would keep all others waiting: on eight shards, six of them take
+ * 48 permits. So long searches may hold only some of the permits:
+ *
+ * 1. Every search starts as a short one, because its cost is not known in advance.
+ * 2. Once it has used its first time slices, it also needs a `long` permit.
+ * 3. If none is free, it closes its view, returns its `running` permit, and queues for a `long` one.
+ *    It then starts over, which repeats only those first time slices.
+ */
 
 import { MAX_SEARCH_MEMORY_BYTES } from '../../api/search.js';
 import type { Clock } from '../../common/clock.js';
@@ -8,12 +19,10 @@ import { SLICE_MS, Slicer, type Steps } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 
-/**
- * Each running search holds a view of the store and a page of rows. The limit is high, because a cheap
- * search should not queue behind broad ones. It gets its first time slice at once.
- */
-const MAX_RUNNING = 64;
-const MAX_RUNNING_PER_USER = 48;
+const NODE_PERMITS = { running: 64, long: 48 };
+const USER_PERMITS = { running: 48, long: 32 };
+/** How many time slices a search may use before it counts as long. */
+const SHORT_SLICES = 2;
 const MAX_WAITING = 1024;
 /** How many of the searches that have used up a time slice get another in one event-loop iteration. */
 const TURNS_PER_ITERATION = 2;
@@ -31,24 +40,30 @@ const TOO_LARGE = new RkvError(
   `the query needs more than ${MAX_SEARCH_MEMORY_BYTES} bytes in one shard; lower LIMIT, or use RETURN`,
 );
 
+/** Unwinds a search that has turned out to be long while no `long` permit is free. */
+const MUST_QUEUE = new Error('the search must wait for other long searches');
+
+type Permits = Record<keyof typeof NODE_PERMITS, Semaphore>;
+
 export class SearchScheduler {
   readonly #clock: Clock;
   readonly #memory: MemoryBudget;
-  readonly #running: Semaphore;
+  readonly #permits: Permits;
   /** The users that have a search running or waiting. */
-  readonly #users = new Map<string, { readonly running: Semaphore; count: number }>();
+  readonly #users = new Map<string, { readonly permits: Permits; count: number }>();
   /** The searches that wait for their next time slice, in order. */
   readonly #paused: (() => void)[] = [];
 
   constructor(clock: Clock, memory: MemoryBudget) {
     this.#clock = clock;
     this.#memory = memory;
-    this.#running = this.#semaphore(MAX_RUNNING);
+    this.#permits = this.#newPermits(NODE_PERMITS);
   }
 
   /**
    * Runs a search once the node has room for it.
    *
+   * @param search - May be called a second time, after the budget has made the first call throw.
    * @throws {RkvError} `OVERLOADED` if too many are waiting, or `TIMEOUT`.
    */
   async run<T>(
@@ -56,29 +71,76 @@ export class SearchScheduler {
     deadline: MonoMs,
     search: (budget: SearchBudget) => Promise<T>,
   ): Promise<T> {
-    const own = this.#users.get(user) ?? {
-      running: this.#semaphore(MAX_RUNNING_PER_USER),
-      count: 0,
-    };
+    const own = this.#users.get(user) ?? { permits: this.#newPermits(USER_PERMITS), count: 0 };
     this.#users.set(user, own);
     own.count++;
-    const held: Semaphore[] = [];
-    const budget = new SearchBudget(this.#clock, this.#memory, deadline, this.#nextTurn);
     try {
-      for (const semaphore of [own.running, this.#running]) {
-        await acquire(semaphore, deadline);
+      return await this.#attempt(own.permits, 'short', deadline, search);
+    } catch (error) {
+      if (error !== MUST_QUEUE) throw error;
+      return await this.#attempt(own.permits, 'long', deadline, search);
+    } finally {
+      if (--own.count === 0) this.#users.delete(user);
+    }
+  }
+
+  async #attempt<T>(
+    own: Permits,
+    startAs: 'short' | 'long',
+    deadline: MonoMs,
+    search: (budget: SearchBudget) => Promise<T>,
+  ): Promise<T> {
+    const long = [own.long, this.#permits.long];
+    const running = [own.running, this.#permits.running];
+    const held: Semaphore[] = [];
+    let usedSlices = 0;
+    const nextTurn = async (): Promise<void> => {
+      if (startAs === 'short' && ++usedSlices === SHORT_SLICES) {
+        for (const semaphore of long) {
+          if (!semaphore.tryAcquire()) throw MUST_QUEUE;
+          held.push(semaphore);
+        }
+      }
+      await this.#nextTurn();
+    };
+    const budget = new SearchBudget(this.#clock, this.#memory, deadline, nextTurn);
+    try {
+      for (const semaphore of startAs === 'long' ? [...long, ...running] : running) {
+        if (!semaphore.tryAcquire()) await this.#waitForPermit(semaphore, deadline);
         held.push(semaphore);
       }
       return await search(budget);
     } finally {
       budget.releaseMemory();
       for (const semaphore of held) semaphore.release();
-      if (--own.count === 0) this.#users.delete(user);
     }
   }
 
-  #semaphore(permits: number): Semaphore {
-    return new Semaphore(() => this.#clock.monotonic(), { permits, maxWaiters: MAX_WAITING });
+  /** A semaphore checks deadlines only when a permit is released, which can be a minute away. */
+  #waitForPermit(semaphore: Semaphore, deadline: MonoMs): Promise<void> {
+    return new Promise((resolve, reject) => {
+      let hasFailed = false;
+      const fail = (error: RkvError): void => {
+        hasFailed = true;
+        timer?.cancel();
+        reject(error);
+      };
+      const waitMs = Math.max(0, deadline - this.#clock.monotonic());
+      const timer = waitMs === Infinity ? null : this.#clock.after(waitMs, () => fail(TIMED_OUT));
+      const onAcquired = (): void => {
+        timer?.cancel();
+        if (hasFailed) semaphore.release();
+        else resolve();
+      };
+      if (!semaphore.acquire({ deadline, onAcquired, onRejected: () => fail(TIMED_OUT) }))
+        fail(TOO_MANY);
+    });
+  }
+
+  #newPermits({ running, long }: typeof NODE_PERMITS): Permits {
+    const semaphore = (permits: number) =>
+      new Semaphore(() => this.#clock.monotonic(), { permits, maxWaiters: MAX_WAITING });
+    return { running: semaphore(running), long: semaphore(long) };
   }
 
   readonly #nextTurn = (): Promise<void> =>
@@ -91,12 +153,6 @@ export class SearchScheduler {
     if (this.#paused.length > 0) this.#clock.defer(this.#resumeSome);
   };
 }
-
-const acquire = (semaphore: Semaphore, deadline: MonoMs): Promise<void> =>
-  new Promise((onAcquired, reject) => {
-    const onRejected = (): void => reject(TIMED_OUT);
-    if (!semaphore.acquire({ deadline, onAcquired, onRejected })) reject(TOO_MANY);
-  });
 
 /** The time and memory of one search in one shard. Its methods throw an `RkvError` once either is used up. */
 export class SearchBudget {

@@ -44,6 +44,25 @@ describe('the searches of a node', () => {
     await broad;
   });
 
+  it('let a cheap one overtake more long ones than can run at once', async () => {
+    const { search } = setup();
+    let finished = 0;
+    const broad = Array.from({ length: 100 }, () => search(100).then(() => finished++));
+    await search(1);
+    expect(finished).toBe(0);
+    await Promise.all(broad);
+    expect(finished).toBe(100);
+  });
+
+  it('leave the queue at their deadline, even if no running search ends', async () => {
+    const { clock, scheduler, search } = setup();
+    for (let i = 0; i < 100; i++) void scheduler.run('', NEVER, () => new Promise(() => undefined));
+    const outcome = search(1, 20 as MonoMs).catch((error) => error.code);
+    await nextIteration();
+    clock.advance(20);
+    expect(await Promise.race([outcome, nextIteration()])).toBe('TIMEOUT');
+  });
+
   it('leave room for other users', async () => {
     const { scheduler, search } = setup();
     let finish = (): void => undefined;
