@@ -170,7 +170,10 @@ class DocumentDeletion {
     return response;
   }
 
-  /** Once the client has left, its user's later writes wait for this request, so it must end soon. */
+  /**
+   * Restarts the timeout after progress, unless the client has disconnected. The same user's later
+   * writes wait for an abandoned request, so that must end soon.
+   */
   #extendDeadline(): void {
     if (this.#routed.requester?.hasLeft) return;
     const deadline = (this.#deps.routing.clock.monotonic() + this.#timeoutMs) as MonoMs;

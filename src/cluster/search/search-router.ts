@@ -66,7 +66,7 @@ interface Target {
 /** Sends a query that has been checked to the shards. */
 type Query = (routed: Routed) => Promise<Reply | Restart>;
 
-/** A larger query is parsed, and larger parts are merged, within the time slice that requests share. */
+/** Up to these sizes, parsing a query and merging results run at once. Larger ones wait for the scheduler. */
 const MAX_UNSCHEDULED_QUERY_BYTES = 2 * 1024;
 const MAX_UNSCHEDULED_RESULT_BYTES = 64 * 1024;
 
@@ -166,8 +166,9 @@ export class SearchRouter implements Router {
   }
 
   /**
-   * Throws `CONFLICT` below the gate. This is not left to the handlers: a leader of 1.0.0 does not know
-   * their commands, and a later one may not have heard yet that the version has risen.
+   * Throws `CONFLICT` if the cluster version is too low for indexes. The shard's leader cannot make this
+   * check. If it runs 1.0.0, it does not know the commands. If it runs a later release, it may not have
+   * heard yet that the cluster version has risen.
    */
   async #requireClusterVersion(routed: Routed): Promise<void> {
     const version = await this.#deps.catalog.fetchClusterVersion(routed);
@@ -216,7 +217,11 @@ export class SearchRouter implements Router {
     return response;
   }
 
-  /** FT.SEARCH and FT.INFO. An error that depends on the definition counts only if the copy is fresh. */
+  /**
+   * Runs FT.SEARCH or FT.INFO. The first try uses this node's cached catalog, which may be outdated:
+   * another node may have just created the index, or replaced it with one that has other fields. So an
+   * error such as "no such index" is returned only if it recurs with a freshly fetched catalog.
+   */
   async #query(original: Routed, command: CommandRequest): Promise<RoutedResponse> {
     const { catalog, scheduler } = this.#deps;
     let routed = original;

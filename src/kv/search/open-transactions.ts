@@ -49,9 +49,10 @@ export function findOpenTransactions(
   const locksCoveredKey = ({ keys }: Lock): boolean => keys.some(isCovered);
   return {
     blocking: [
-      // A long HSET may have applied its chunk with `status`, but not yet the one with `total`.
+      // A large HSET is applied in chunks. It may have written `status`, but not yet `total`.
       ...locks.chunkedIntents(),
-      // A long PERSIST has seen its key alive, so the query must not omit that key as expired.
+      // A transaction may have locked a key before its expiry, and may still commit a PERSIST. If the
+      // query omitted that key as expired, the key would seem to come back to life.
       ...locks.locksOnExpiredKeys(now).filter(locksCoveredKey),
     ],
     awaited: locks.all().filter((lock) => lock.state === 'prepared' && locksCoveredKey(lock)),

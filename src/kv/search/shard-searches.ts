@@ -41,9 +41,14 @@ export type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>
 /** How long a replica waits for its indexer, before the router may try another replica. */
 const READY_WAIT_MS = 250;
 
-/** Below the age at which a view makes even deletes wait. See `ReaderTracker`. */
+/**
+ * The time limit of a query while the disk is nearly full. An open view keeps compaction from freeing
+ * space, and an older one would make even deletions wait. See `ReaderTracker`.
+ */
 const LOW_DISK_VIEW_MS = 800;
+/** With more keys that are not indexed yet, a search yields to the others before it opens its view. */
 const MAX_PENDING_WITHOUT_TURN = 2000;
+/** The size of one page of keys for FT.DROPINDEX with DD. */
 const MAX_LISTED_BYTES = 1024 * 1024;
 
 const REPLACED = new RkvError('NOT_READY', 'the replica was replaced during the query');

@@ -5,6 +5,10 @@
  * 2. It indexes one batch of marked keys in each segment.
  * 3. It takes one step of one long job: a backfill or a sweep. The jobs take turns.
  *
+ * A segment is one index's records under one storage prefix. A marker is a stored record that says that
+ * a key has changed since it was indexed, and a mark is its copy in memory. A bucket is maintained if
+ * flushes write markers for its keys.
+ *
  * Because it is a single task, a backfill, a drop and a marker can never race with each other. They
  * can race with flushes. So every change to whether a bucket is maintained happens while the batch
  * writer fills the batch that records it. Each flush is then entirely before or after that change:
@@ -46,7 +50,11 @@ export interface IndexerContext extends RowWriterContext, SweepContext {
   readonly onRepair: NodeStateHooks['onIndexRepair'];
 }
 
-/** What a step works on. Its failure delays only further steps on the same subject. */
+/**
+ * The key under which a failed step backs off. Only its identity matters. A segment has three, so that
+ * its jobs back off independently: `segment.marks` for indexing marked keys, `segment.progress` for the
+ * backfill, and the segment itself for clearing buckets.
+ */
 type Subject = object;
 
 export class Indexer {

@@ -38,7 +38,10 @@ const MIB = 1024 * 1024;
 /** Bounds each of the things that a step holds: its documents, their old rows, and its batch. */
 const STEP_BYTES = 2 * MIB;
 const BACKFILL_READ_BYTES = 1 * MIB;
-/** On a busy node each read takes an event-loop iteration, during which marked keys wait. */
+/**
+ * A backfill step counts each range read as this many documents. On a busy node a read takes an
+ * event-loop iteration even if it finds nothing, and the marked keys wait until the step has ended.
+ */
 const SEEK_COST_DOCUMENTS = 16;
 
 export interface RowWriterContext extends GcContext {
