@@ -53,6 +53,8 @@ const INFINITY = `[+-]?inf(?!${WORD_BYTE})`;
 
 const ESCAPE = new RegExp(String.raw`\\(${ESCAPABLE})`, 'g');
 const WORD = new RegExp(WORD_SOURCE, 'y');
+/** Redis requires the dots to be escaped, but `@langchain/redis` sends `@metadata.price:`. */
+const DOTTED_FIELD = new RegExp(String.raw`${WORD_SOURCE}(?:\.${WORD_SOURCE})+(?=:)`, 'y');
 const WORDS = new RegExp(WORD_SOURCE, 'g');
 const NUMBER: Record<Dialect, RegExp> = {
   1: new RegExp(String.raw`-?\d+(?:\.\d+)?(?:[eE]-?\d+)?|${INFINITY}`, 'y'),
@@ -155,7 +157,7 @@ class Lexer {
     const first = query[offset]!;
     if (PUNCTUATION.includes(first)) this.#add(first as Punctuation, '', offset);
     else if (first === '@') {
-      const end = this.#endOf(WORD, offset + 1);
+      const end = Math.max(this.#endOf(WORD, offset + 1), this.#endOf(DOTTED_FIELD, offset + 1));
       if (end > offset + 1) this.#add('field', query.slice(offset + 1, end), offset);
       return end;
     } else if (query.startsWith('=>', offset)) {

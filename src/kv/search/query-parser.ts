@@ -355,6 +355,8 @@ class QueryParser {
     this.#expect(':');
     if (names.length === 1 && this.#accept('{')) return this.#tags(this.#field(name, 'TAG'));
     if (names.length === 1 && this.#accept('[')) return this.#range(name);
+    if (names.length === 1 && this.#peek().kind === '(' && this.#peek(1).kind === '{')
+      return this.#tagUnion(this.#field(name, 'TAG'));
 
     const named = new Set(names.map((each) => this.#field(each, 'TEXT')));
     const outerScope = this.#textScope();
@@ -375,6 +377,18 @@ class QueryParser {
     if (field === null) return NOTHING;
     if (patterns.some(({ text }) => text === '')) checkIndexesEmpty([field]);
     return { kind: 'tag', field, patterns };
+  }
+
+  /** Reads `({a} | {b})`. Redis has no such form, but `@langchain/redis` sends it. */
+  #tagUnion(field: TagField | null): Query {
+    const children: Query[] = [];
+    this.#expect('(');
+    do {
+      this.#expect('{');
+      children.push(this.#tags(field));
+    } while (this.#accept('|'));
+    this.#expect(')');
+    return combine('or', children);
   }
 
   /** Several words are one tag, with a space between each two: `{new york}`. */

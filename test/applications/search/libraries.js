@@ -239,6 +239,24 @@ async function langChainVectorStore() {
   assert.equal(await client.exists(`${store.keyPrefix}1`), 0);
 }
 
+async function langChainCustomSchema() {
+  const { RedisVectorStore } = await import('@langchain/redis');
+  const customSchema = {
+    kind: { type: 'TAG' },
+    price: { type: 'NUMERIC' },
+    about: { type: 'TEXT' },
+  };
+  const store = new RedisVectorStore(embeddings, { ...vectorStoreOptions('custom'), customSchema });
+  await store.addDocuments(PETS);
+  const vector = await embeddings.embedQuery('cat');
+  const prices = async (filter) =>
+    (await store.similaritySearchVectorWithScoreAndMetadata(vector, 5, filter)).map(
+      ([{ metadata }]) => Number(metadata.price),
+    );
+  assert.deepEqual(await prices({ kind: 'small pet', price: { min: 5 } }), [10]);
+  assert.deepEqual(await prices({ kind: ['pair', 'small pet'], about: 'day' }), [10, 2]);
+}
+
 async function langChainFilters() {
   const { FluentRedisVectorStore, Geo, Num, Tag, Text } = await import('@langchain/redis');
   const customSchema = [
@@ -276,7 +294,8 @@ const LIBRARIES = {
   'langgraph-store': langGraphStore,
   'langgraph-shallow-saver': langGraphShallowSaver,
   'redis-om': () => Promise.all([redisOm('HASH'), redisOm('JSON')]),
-  '@langchain/redis': () => Promise.all([langChainVectorStore(), langChainFilters()]),
+  '@langchain/redis': () =>
+    Promise.all([langChainVectorStore(), langChainCustomSchema(), langChainFilters()]),
 };
 
 await client.connect();

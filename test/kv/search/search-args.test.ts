@@ -10,7 +10,7 @@ const argsOf = (line: string) =>
 
 const SCHEMA = parseSchema(
   argsOf(
-    'SCHEMA f TEXT g TEXT INDEXEMPTY t TAG e TAG INDEXEMPTY INDEXMISSING n NUMERIC x-y NUMERIC ' +
+    'SCHEMA f TEXT g TEXT INDEXEMPTY t TAG e TAG INDEXEMPTY INDEXMISSING n NUMERIC x-y NUMERIC m.n NUMERIC ' +
       'p GEO v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2',
   ),
 );
@@ -90,6 +90,7 @@ describe('the query language', () => {
     ['(x y)=>{$weight: 2; $inorder: false;} z', 'and(and(x, y)^2, z)'],
     ['@t:{ a\\}b | new   york | ab* | 1.5 }', 't{a}b,new york,prefix<ab>,1.5}'],
     ['@t:{the}', 't{the}'],
+    ['@t:({x}|{y}) @m.n:[1 2]', 'and(or(t{x}, t{y}), m.n[1,2])'],
     ['@n:[(1 +inf]', 'n(1,Infinity]'],
     ['@x\\-y:[-inf (-2.5e3]', 'x-y[-Infinity,-2500)'],
     ['@p:[-1.5 2 3 KM]', 'geo(-1.5,2,3000)'],
