@@ -127,6 +127,7 @@ export class IndexReader {
     const infoDeadline = startedAt + Math.min(INFO_WAIT_MS, (deadline - startedAt) / 4);
     let notReady: RkvError | undefined;
     let firstReplica: NodeId | undefined;
+    let fullReplicas = 0;
     while (!isAbandoned()) {
       const trace = settings.trace?.fork();
       const response = await operations.sendToShard({
@@ -156,7 +157,11 @@ export class IndexReader {
         case 'stale-catalog':
           return 'stale-catalog';
         case 'failed':
-          throw new RkvError(result.code, result.message);
+          // A full disk is a problem of one node, and another replica may well have the whole index.
+          if (result.code !== 'FULL' || ++fullReplicas >= this.#replicaCount(work.buckets))
+            throw new RkvError(result.code, result.message);
+          firstReplica = this.#nextReplica(work.buckets, firstReplica);
+          break;
         case 'not-ready': {
           if (work.kind === 'index-info' && routing.clock.monotonic() >= infoDeadline)
             return { ...result.stats, lastFailure: null };
@@ -176,6 +181,10 @@ export class IndexReader {
       }
     }
     return 'resharded';
+  }
+
+  #replicaCount({ first }: BucketRange): number {
+    return this.#deps.routing.route(first)?.nodes.length ?? 0;
   }
 
   /** Returns the live voter after `previous`, which defaults to the one that a first try usually reaches. */

@@ -10,8 +10,9 @@ import type { IndexDefinition } from '../../storage/store/index/types.js';
 import type { Routed } from '../router/types.js';
 
 /**
- * Each index has its own queues, so searches that wait for a backfill delay only those that would wait
- * too. A search that can fetch many documents from every shard queues apart from the ordinary ones.
+ * Each user has its own queues for each index. So searches that wait for a backfill delay only those
+ * that would wait too, and one user's searches delay no other's.
+ * A search that can fetch many documents from every shard queues apart from the ordinary ones.
  * The shards limit the work itself.
  */
 const QUEUES = {
@@ -47,6 +48,8 @@ function resultBytes({ hits }: SearchResult): number {
   return bytes;
 }
 
+type Queues = Record<keyof typeof QUEUES, Semaphore>;
+
 /** One search's place among the running ones. */
 interface SearchPermit {
   /** The memory of the parts so far. */
@@ -61,7 +64,7 @@ export class SearchLimits {
   readonly #clock: Clock;
   readonly #memory: MemoryBudget;
   readonly #maxBytes: number;
-  readonly #queues = new WeakMap<IndexDefinition, Record<keyof typeof QUEUES, Semaphore>>();
+  readonly #queues = new WeakMap<IndexDefinition, Map<string, Queues>>();
   #heldBytes = 0;
 
   constructor(clock: Clock, memory: MemoryBudget) {
@@ -74,10 +77,11 @@ export class SearchLimits {
   acquire(
     index: IndexDefinition,
     { knn, offset, limit }: Search,
-    { deadline, trace }: Pick<Routed, 'deadline' | 'trace'>,
+    { deadline, trace, user = '' }: Pick<Routed, 'deadline' | 'trace' | 'user'>,
   ): Promise<SearchPermit> {
-    const queue =
-      this.#queuesOf(index)[(knn?.k ?? offset + limit) > MAX_SMALL_HITS ? 'large' : 'small'];
+    const queue = this.#queuesOf(index, user)[
+      (knn?.k ?? offset + limit) > MAX_SMALL_HITS ? 'large' : 'small'
+    ];
     return new Promise((resolve, reject) => {
       let isGranted = false;
       const onAcquired = (): void => {
@@ -90,12 +94,14 @@ export class SearchLimits {
     });
   }
 
-  #queuesOf(index: IndexDefinition): Record<keyof typeof QUEUES, Semaphore> {
-    let queues = this.#queues.get(index);
+  #queuesOf(index: IndexDefinition, user: string): Queues {
+    const byUser = this.#queues.get(index) ?? new Map<string, Queues>();
+    this.#queues.set(index, byUser);
+    let queues = byUser.get(user);
     if (queues === undefined) {
       const now = () => this.#clock.monotonic();
       queues = { small: new Semaphore(now, QUEUES.small), large: new Semaphore(now, QUEUES.large) };
-      this.#queues.set(index, queues);
+      byUser.set(user, queues);
     }
     return queues;
   }

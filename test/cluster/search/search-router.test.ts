@@ -124,6 +124,27 @@ const SEARCH = 'FT.SEARCH orders * NOCONTENT';
 const BOTH = [2, 'order:0', 'order:128'];
 
 describe('a search', () => {
+  it('asks each replica once if their disks are too full for the index', async () => {
+    const { run, state } = setup();
+    const full = answer({ outcome: 'failed', code: 'FULL', message: 'no space' });
+    state.firstBuckets = [0];
+    state.shard = () => (state.sent.at(-1)?.firstReplica === 3 ? found('order:0') : full);
+    expect(await run(SEARCH)).toEqual([1, 'order:0']);
+    state.shard = () => full;
+    state.sent.length = 0;
+    expect(await run(SEARCH)).toBe('FULL no space');
+    expect(state.sent).toHaveLength(3);
+  });
+
+  it("does not queue behind another user's", async () => {
+    const { run, start, state } = setup();
+    await run(SEARCH);
+    state.shard = ({ user }) =>
+      user === 'mallory' ? new Promise(() => undefined) : found('order:0');
+    for (let i = 0; i < 300; i++) void start(SEARCH, { user: 'mallory' });
+    expect(await run(SEARCH, { user: 'alice' })).toContain('order:0');
+  });
+
   it("may raise the node's timeout with TIMEOUT, but not its client's deadline", async () => {
     const { run, state } = setup();
     const deadline = 5000 as MonoMs;
