@@ -281,6 +281,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const catalog = new CatalogCache(scriptRouter, clock, clusterVersionOf(cluster));
   const catalogFollower = new CatalogFollower({
     ...cluster,
+    livePeers,
     messenger,
     routing,
     catalog,
@@ -293,7 +294,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     catalog,
     scheduler,
     memory,
-    onCatalogChanged: catalogFollower.wake,
+    onCatalogChanged: catalogFollower.wakeAll,
   });
   const restore = new RestoreService({ ...cluster, router, operations });
   const slowRequests = new SlowRequests(clock, context.liveOptions);

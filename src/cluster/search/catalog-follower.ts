@@ -13,6 +13,7 @@ import { type PeriodicTask, repeat } from '../../common/clock.js';
 import type { MonoMs } from '../../common/time.js';
 import { CATALOG_KEY } from '../../kv/search/catalog.js';
 import { contains } from '../../shard/descriptor.js';
+import type { NodeId } from '../../shard/ids.js';
 import type { NodeState } from '../../storage/store/node-state.js';
 import type { ClusterContext } from '../context.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
@@ -28,6 +29,7 @@ type Peek = number | 'cold' | null;
 interface Deps extends Pick<ClusterContext, 'clock' | 'errors' | 'raftStore'> {
   readonly messenger: Pick<Messenger, 'define'>;
   readonly routing: Pick<Routing, 'node' | 'route' | 'leader' | 'isReadable' | 'clusterVersion'>;
+  readonly livePeers: () => readonly NodeId[];
   readonly catalog: Pick<CatalogCache, 'fetch'>;
   readonly indexes: Pick<NodeState['indexes'], 'definitions' | 'add' | 'drop' | 'onUnknownIndex'>;
 }
@@ -35,6 +37,7 @@ interface Deps extends Pick<ClusterContext, 'clock' | 'errors' | 'raftStore'> {
 export class CatalogFollower {
   readonly #deps: Deps;
   readonly #peekAt: RemoteCall<null, Peek>;
+  readonly #wakeAt: RemoteCall<null, void>;
   /** The version that the store was last brought in step with. */
   #applied = EMPTY_CATALOG;
   #poller: PeriodicTask | null = null;
@@ -44,6 +47,7 @@ export class CatalogFollower {
   constructor(deps: Deps) {
     this.#deps = deps;
     this.#peekAt = deps.messenger.define('catalogRevision', 'json', (_: null) => this.#peek());
+    this.#wakeAt = deps.messenger.define('catalogChanged', 'json', (_: null) => this.wake());
   }
 
   start(): void {
@@ -61,6 +65,15 @@ export class CatalogFollower {
   stop(): void {
     this.#poller?.stop();
   }
+
+  /**
+   * Call after this node has changed the catalog. A client often loads its data right after FT.CREATE,
+   * and an index that starts before that needs no backfill. The polls make up for a lost message.
+   */
+  readonly wakeAll = (): void => {
+    this.wake();
+    for (const peer of this.#deps.livePeers()) void this.#wakeAt(peer, null);
+  };
 
   /** Reads the catalog at once, or after the read that is running. */
   readonly wake = (): void => {

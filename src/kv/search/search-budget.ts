@@ -22,10 +22,8 @@ import type { MemoryBudget } from '../../memory/budget.js';
 const NODE_PERMITS = { running: 64, long: 48 };
 const USER_PERMITS = { running: 48, long: 32 };
 /** How many time slices a search may use before it counts as long. */
-const SHORT_SLICES = 2;
+const SHORT_SLICES = 3;
 const MAX_WAITING = 1024;
-/** How many of the searches that have used up a time slice get another in one event-loop iteration. */
-const TURNS_PER_ITERATION = 2;
 
 const TIMED_OUT = new RkvError(
   'TIMEOUT',
@@ -51,8 +49,12 @@ export class SearchScheduler {
   readonly #permits: Permits;
   /** The users that have a search running or waiting. */
   readonly #users = new Map<string, { readonly permits: Permits; count: number }>();
-  /** The searches that wait for their next time slice, in order. */
-  readonly #paused: (() => void)[] = [];
+  /**
+   * The searches that wait for their next time slice, in order. One of each queue continues in each
+   * event-loop iteration. A cheap search can lose a slice to a garbage collection, and must then not
+   * wait for the turns of all long ones.
+   */
+  readonly #paused = { short: [] as (() => void)[], long: [] as (() => void)[] };
 
   constructor(clock: Clock, memory: MemoryBudget) {
     this.#clock = clock;
@@ -101,7 +103,7 @@ export class SearchScheduler {
           held.push(semaphore);
         }
       }
-      await this.#nextTurn();
+      await this.#nextTurn(startAs === 'short' && usedSlices < SHORT_SLICES ? 'short' : 'long');
     };
     const budget = new SearchBudget(this.#clock, this.#memory, deadline, nextTurn);
     try {
@@ -143,14 +145,21 @@ export class SearchScheduler {
     return { running: semaphore(running), long: semaphore(long) };
   }
 
-  readonly #nextTurn = (): Promise<void> =>
-    new Promise((resume) => {
-      if (this.#paused.push(resume) === 1) this.#clock.defer(this.#resumeSome);
+  get #pausedCount(): number {
+    return this.#paused.short.length + this.#paused.long.length;
+  }
+
+  #nextTurn(queue: 'short' | 'long'): Promise<void> {
+    return new Promise((resume) => {
+      this.#paused[queue].push(resume);
+      if (this.#pausedCount === 1) this.#clock.defer(this.#resumeSome);
     });
+  }
 
   readonly #resumeSome = (): void => {
-    for (const resume of this.#paused.splice(0, TURNS_PER_ITERATION)) resume();
-    if (this.#paused.length > 0) this.#clock.defer(this.#resumeSome);
+    this.#paused.short.shift()?.();
+    this.#paused.long.shift()?.();
+    if (this.#pausedCount > 0) this.#clock.defer(this.#resumeSome);
   };
 }
 

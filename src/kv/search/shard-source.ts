@@ -56,6 +56,12 @@ export class ShardIndexSource implements IndexSource {
   readonly #definition: IndexDefinition;
   readonly #budget: SearchBudget;
   readonly #cache: PendingRowCache;
+  /**
+   * A scored query goes over the pending keys once per term. It keeps the rows that it has found in the
+   * cache, since the indexer removes them from there.
+   */
+  readonly #knownRows: Row[] = [];
+  #unknownKeys: readonly PendingKey[] | null = null;
   /** Log time at the view's instant, which decides what has expired. */
   readonly #logTime: EpochMs;
   /** An expiry after `#logTime` and up to this time cannot be decided yet. */
@@ -129,7 +135,7 @@ export class ShardIndexSource implements IndexSource {
     // The stored totals include the rows of keys that FLUSHDB has removed, so those must be counted.
     if (view.hasClearedKeys) for await (const rows of view.rows()) await add(rows, 1);
     else {
-      for (const progress of await view.readProgress()) {
+      for (const progress of view.progress) {
         totals.documents += progress.documents;
         totals.failures += progress.failures;
         totals.length += progress.length;
@@ -161,15 +167,16 @@ export class ShardIndexSource implements IndexSource {
   async *pendingRows(): AsyncGenerator<Row[], void> {
     const { id, keyType } = this.#definition;
     const cache = this.#cache;
-    const known: Row[] = [];
+    const known = this.#knownRows;
     const unknown: PendingKey[] = [];
-    for (const pending of this.#view.pending.values()) {
+    for (const pending of this.#unknownKeys ?? this.#view.pending.values()) {
       const { meta } = pending;
       if (meta !== undefined && meta?.type !== keyType) continue;
       const row = meta && cache.get(id, meta);
       if (row) known.push(row);
       else unknown.push(pending);
     }
+    this.#unknownKeys = unknown;
     yield known;
     const analyze = (document: StoredDocument) => analyzeStored(this.#definition, document);
     for await (const batch of this.#load(unknown, analyze)) {

@@ -190,11 +190,11 @@ export const openRecord = (storeKey: Uint8Array, stored: Uint8Array): Buffer | n
 export interface Progress {
   /** `clearing` deletes the bucket's records, after which the backfill may start again. */
   readonly phase: 'filling' | 'ready' | 'clearing';
-  /** While `filling`: the keys with `cursor <= key < end` have no rows yet. */
+  /** While `filling`: the keys from this one on may lack a row without having a marker. */
   readonly cursor: ByteKey;
   /**
-   * Set once the backfill has begun the bucket. Later keys are left to their markers, or a client that
-   * appends keys with one hash tag could stay ahead of the cursor forever.
+   * Where the backfill stops, once it has begun the bucket. Later keys have been marked. Without this, a
+   * client that appends keys with one hash tag could stay ahead of the cursor forever.
    */
   readonly end: ByteKey | null;
   /** Rows without and with a failure. */
@@ -247,8 +247,8 @@ export const encodeProgress = (progress: Progress): Buffer => encode(PROGRESS, p
 export const decodeProgress = (payload: Uint8Array): Progress => decode(PROGRESS, payload);
 
 /** Whether the backfill has passed a key, which must then have a correct row or a marker. */
-export const hasReached = ({ phase, cursor, end }: Progress, key: ByteKey): boolean =>
-  phase === 'ready' || (phase === 'filling' && (key < cursor || (end !== null && key >= end)));
+export const hasReached = ({ phase, cursor }: Progress, key: ByteKey): boolean =>
+  phase === 'ready' || (phase === 'filling' && key < cursor);
 
 /**
  * What an index knows of one version of a key. A row lists its own terms, so removing its postings

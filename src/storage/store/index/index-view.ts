@@ -8,14 +8,14 @@
  *
  * A view of the store serves its point reads one at a time (ADR 19), which is too slow for a thousand
  * rows. So rows and documents are read from the live store, and from the view only if they have
- * changed. For rows, the indexer says which ones it is about to replace. For documents, the row has
+ * changed. For rows, the indexer hands over those that it is about to replace. For documents, the row has
  * the checksum of the right version.
  */
 
 import { partitionPoint } from '../../../common/binary-search.js';
-import { asBuffer, type ByteKey } from '../../../common/bytes.js';
+import { asBuffer } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
-import { NameMap, NameSet } from '../../../common/map-key.js';
+import { NameMap } from '../../../common/map-key.js';
 import { type BucketRange, contains } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import { BUCKETS } from '../../../shard/slot.js';
@@ -36,15 +36,13 @@ import { getAll, ReadBatcher, toDocument } from './documents.js';
 import {
   type DocumentKey,
   decodeDocumentKey,
-  decodeProgress,
   decodeRow,
   keyAfter,
-  openRecord,
   Posting,
   type Progress,
   type Row,
 } from './encoding.js';
-import type { Segment } from './segment.js';
+import type { ReplacedRow, Segment } from './segment.js';
 import type { IndexDefinition, StoredDocument, TermRange } from './types.js';
 
 export interface PendingKey extends DocumentKey {
@@ -73,14 +71,18 @@ const MAX_SYNCHRONOUS_READS = 32;
 /** A read runs on past the end of its range, so the first one is small. */
 const FIRST_PAGE_RECORDS = 16;
 const PAGE_GROWTH = 4;
-const MAX_PAGE_RECORDS = 2048;
+const MAX_PAGE_RECORDS = 1024;
 const READ_AHEAD_BYTES = 256 * 1024;
+/** A view keeps about this much of the rows that are replaced while it is open. */
+const MAX_REPLACED_BYTES = 8 * 1024 * 1024;
 /** The most that one batch of rows may hold. */
 const ROW_BATCH_BYTES = 2 * 1024 * 1024;
 
 export class IndexView {
   readonly pending = new NameMap<PendingKey>();
   readonly buckets: BucketRange;
+  /** The totals of the stored rows, by bucket. */
+  readonly progress: readonly Progress[];
   readonly #onDamage: OnDamage;
   /** Reads the latest pages of documents. */
   readonly #latest: ReadBatcher;
@@ -92,8 +94,9 @@ export class IndexView {
   readonly #unflushedPages: UnflushedPages;
   /** FLUSHDB's watermark of each bucket, or null if there is none. */
   readonly #clearedUpTo: Float64Array | null = null;
-  /** The keys whose rows in the live store may differ from those in the view. */
-  readonly #replaced = new NameSet();
+  /** The view's rows of the keys that the indexer has begun to change. Null if the key had none. */
+  readonly #replaced = new NameMap<Row | null | 'in-view'>();
+  #replacedBytes = 0;
 
   /** Must be called between two log entries, with parts that are ready, in bucket order. */
   constructor(
@@ -109,6 +112,9 @@ export class IndexView {
     this.#definition = (parts[0] as Part).segment.definition;
     this.buckets = buckets;
     this.#parts = parts;
+    this.progress = parts.flatMap(
+      ({ segment, range }) => segment.progress.slice(range.first, range.last + 1) as Progress[],
+    );
     this.#unflushedPages = pages.unflushed();
     for (const { segment, range } of parts) {
       for (const mark of segment.marks.values())
@@ -130,12 +136,22 @@ export class IndexView {
     });
     for (const { segment } of parts) {
       this.#onReplacing(segment.replacing);
+      this.#replacedBytes = 0;
       segment.readers.add(this.#onReplacing);
     }
   }
 
-  readonly #onReplacing = (keys: readonly ByteKey[]): void => {
-    for (const key of keys) this.#replaced.add(key);
+  /**
+   * A batch that was being written when the view was opened may or may not be in it. Its old rows are
+   * always kept, so that the rows agree with `progress`. Those of later batches can be read again.
+   */
+  readonly #onReplacing = (rows: readonly ReplacedRow[]): void => {
+    const hasRoom = this.#replacedBytes < MAX_REPLACED_BYTES;
+    for (const { key, old } of rows) {
+      if (this.#replaced.has(key)) continue;
+      this.#replaced.set(key, old && (hasRoom ? old.row : 'in-view'));
+      this.#replacedBytes += old?.bytes ?? 0;
+    }
   };
 
   #addDirty(cachedKey: CachedKey, pages?: UnflushedPages): void {
@@ -180,12 +196,7 @@ export class IndexView {
 
   /** About how many rows the index has. */
   get estimatedRows(): number {
-    let rows = 0;
-    for (const { segment, range } of this.#parts) {
-      for (let bucket = range.first; bucket <= range.last; bucket++)
-        rows += segment.progress[bucket]?.documents ?? 0;
-    }
-    return rows;
+    return this.progress.reduce((rows, { documents }) => rows + documents, 0);
   }
 
   /** How many rows to pass to `readRows` at once. */
@@ -193,7 +204,7 @@ export class IndexView {
     const counts = this.#parts.map(({ segment, range }) =>
       segment.rowsThatFit(ROW_BATCH_BYTES, range),
     );
-    return Math.min(MAX_PAGE_RECORDS / 2, ...counts);
+    return Math.min(MAX_PAGE_RECORDS, ...counts);
   }
 
   /** Yields the postings in the ranges, except for those of pending keys. A page may be empty. */
@@ -258,37 +269,18 @@ export class IndexView {
       if (!this.#replaced.has((keys[i] as DocumentKey).key) && this.#isValid)
         records.set(storeKeys[i] as Buffer, stored);
     });
-    // Tested after the read, because the indexer may have written its batch in the meantime.
-    if (this.#replaced.size > 0)
-      await this.#reread(storeKeys, values, (i) =>
-        this.#replaced.has((keys[i] as DocumentKey).key),
-      );
+    // Looked up after the read, because the indexer may have written its batch in the meantime.
+    const replaced = keys.map(({ key }) => this.#replaced.get(key));
+    if (replaced.includes('in-view'))
+      await this.#reread(storeKeys, values, (i) => replaced[i] === 'in-view');
     return keys.map((document, i) => {
-      const stored = values[i];
+      const [old, stored] = [replaced[i], values[i]];
+      if (old !== undefined && old !== 'in-view') return old;
       if (stored === undefined) return null;
       return (
         decodeRow(storeKeys[i] as Buffer, stored, document) ?? this.#failDamaged(document.bucket)
       );
     });
-  }
-
-  /** Reads the totals from the view, since those in memory may be a batch behind it. */
-  async readProgress(): Promise<Progress[]> {
-    const progress: Progress[] = [];
-    for (const { segment, range } of this.#parts) {
-      const records = segment.keys.buckets('progress', range);
-      for await (const page of this.#pages(records, range.last - range.first + 2)) {
-        for (const [storeKey, stored] of page) {
-          const payload = openRecord(storeKey, stored);
-          progress.push(
-            payload
-              ? decodeProgress(payload)
-              : this.#failDamaged(decodeDocumentKey(storeKey).bucket),
-          );
-        }
-      }
-    }
-    return progress;
   }
 
   /**
@@ -371,13 +363,14 @@ export class IndexView {
     return this.#segment(bucket).keys.storagePrefix;
   }
 
-  async *#pages(
-    range: StoreRange,
-    firstCount = FIRST_PAGE_RECORDS,
-  ): AsyncGenerator<StorePage, void> {
+  async *#pages(range: StoreRange): AsyncGenerator<StorePage, void> {
     const iterator = this.#snapshot.iterate({ ...range, readAheadBytes: READ_AHEAD_BYTES });
     try {
-      for (let count = firstCount; ; count = Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS)) {
+      for (
+        let count = FIRST_PAGE_RECORDS;
+        ;
+        count = Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS)
+      ) {
         const page = await iterator.next(count);
         if (page.length === 0) return;
         yield page;

@@ -29,14 +29,10 @@ export class PendingRowCache {
     this.#rows.set(version, [...this.#others(indexId, version), { indexId, row }]);
   }
 
-  /** Like `get`, but removes the row. */
-  take(indexId: IndexId, version: KeyMeta): Row | undefined {
-    const row = this.get(indexId, version);
-    if (row === undefined) return undefined;
+  delete(indexId: IndexId, version: KeyMeta): void {
     const others = this.#others(indexId, version);
     if (others.length === 0) this.#rows.delete(version);
     else this.#rows.set(version, others);
-    return row;
   }
 
   #others(indexId: IndexId, version: KeyMeta): Entry {

@@ -6,15 +6,9 @@ import type { Steps } from '../../../common/steps.js';
 import type { BatchBuilder } from '../../engine/ordered-store.js';
 import { crcOfStored } from '../encoding/records.js';
 import { type DocumentKey, encodeRow, type Progress, type Row, sealRecord } from './encoding.js';
-import { putProgress, type Segment } from './segment.js';
+import { type OldRow, putProgress, type ReplacedRow, type Segment } from './segment.js';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
-
-/** A row as the store holds it. */
-export interface OldRow {
-  readonly row: Row;
-  readonly bytes: number;
-}
 
 const RECORDS_PER_STEP = 128;
 /** Of a failed document's key and the reason, the progress record keeps this much. */
@@ -25,8 +19,7 @@ const NO_TERMS: readonly ByteKey[] = [];
 export class RowBatch {
   /** The size of the keys and values so far. */
   bytes = 0;
-  /** The keys whose rows change. */
-  readonly changedKeys: ByteKey[] = [];
+  readonly replaced: ReplacedRow[] = [];
   readonly #segment: Segment;
   readonly #keys: Uint8Array[] = [];
   /** Null deletes the key. */
@@ -54,7 +47,7 @@ export class RowBatch {
     const storeKey = this.#segment.keys.record('rows', document.bucket, document.key);
     const stored = row && sealRecord(storeKey, encodeRow(row));
     this.#add(storeKey, stored);
-    this.changedKeys.push(document.key);
+    this.replaced.push({ key: document.key, old });
     if (old !== null) count(progress, old.row, old.bytes, -1);
     if (row !== null) {
       const bytes = storeKey.length + (stored as Buffer).length;
@@ -102,6 +95,7 @@ export class RowBatch {
   /** Call once the batch is in the store. */
   onWritten(): void {
     for (const [bucket, progress] of this.#progress) this.#segment.progress[bucket] = progress;
+    this.#segment.updateAverages();
   }
 
   #changePosting(

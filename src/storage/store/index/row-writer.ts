@@ -21,17 +21,10 @@ import type { RecordCache } from '../read/record-cache.js';
 import type { KeyMeta } from '../types.js';
 import { coveredRanges } from './definition.js';
 import { getAll, ReadBatcher, settleAll, toDocument } from './documents.js';
-import {
-  type DocumentKey,
-  decodeRow,
-  hasReached,
-  type Progress,
-  type Row,
-  toRow,
-} from './encoding.js';
+import { type DocumentKey, decodeRow, type Progress, type Row, toRow } from './encoding.js';
 import type { PendingRowCache } from './pending-row-cache.js';
-import { type OldRow, RowBatch } from './row-batch.js';
-import { documentWeight, type Mark, type Segment } from './segment.js';
+import { RowBatch } from './row-batch.js';
+import { documentWeight, type Mark, type OldRow, type Segment } from './segment.js';
 import type { Analysis, AnalysisFailure, Analyzer, IndexLimits } from './types.js';
 
 const MIB = 1024 * 1024;
@@ -90,18 +83,17 @@ export class RowWriter {
    * 2. A flush stores the status `paid`, and replaces the mark.
    * 3. This step writes a row with `open`. If it also deleted the marker, that row would stay wrong.
    *
+   * Keys ahead of the backfill's cursor are indexed too. If they were left to the backfill, they would
+   * not count as backlog, and nothing would slow down a bulk load that outruns it.
+   *
    * @param writtenFlush - The last flush that has reached the store. A later one may have made its
    *   marks already, but its keys cannot be read yet.
    * @returns False if there was no mark to claim.
    */
   async indexMarked(segment: Segment, writtenFlush: number): Promise<boolean> {
-    const claimed = this.#claim(segment, writtenFlush);
-    if (claimed.length === 0) return false;
-    // The backfill will read the other keys later, and so will see their current state.
-    const isReached = ({ bucket, key }: Mark) =>
-      hasReached(segment.progress[bucket] as Progress, key);
-    const marks = claimed.filter(isReached);
-    const done = claimed.filter((mark) => !isReached(mark));
+    const marks = this.#claim(segment, writtenFlush);
+    if (marks.length === 0) return false;
+    const done: Mark[] = [];
     const versions = await this.#readKeys(segment, marks);
     const [loaded, oldRows] = (await settleAll<unknown>([
       this.#load(segment, versions),
@@ -139,16 +131,25 @@ export class RowWriter {
    */
   async backfill(segment: Segment): Promise<boolean> {
     const { versions, cursors } = await this.#readAhead(segment);
-    const loaded = await this.#load(segment, versions);
+    const oldRows = await this.#readRows(segment, versions);
+    // A key that was written after the index had been started may have its row already.
+    const outdated = versions.map((version, i) =>
+      oldRows[i]?.row.crc === version.meta.crc ? null : version,
+    );
+    const loaded = await this.#load(segment, outdated);
     const rows = new RowBatch(segment);
     let count = 0;
     await this.#context.slicer.run(
       (function* (): Steps {
         for (; count < loaded.length && rows.bytes < STEP_BYTES; count++) {
           const version = versions[count] as KeyVersion;
-          const document = loaded[count] as Loaded;
-          if (document !== 'changed')
-            yield* rows.replace(version, null, yield* finish(version, document));
+          const document = loaded[count];
+          if (!document || document === 'changed') continue;
+          yield* rows.replace(
+            version,
+            oldRows[count] as OldRow | null,
+            yield* finish(version, document),
+          );
           yield;
         }
       })(),
@@ -176,8 +177,18 @@ export class RowWriter {
     return last === undefined ? '' : `${userKey(last[0])}\0`;
   }
 
+  /** How many documents a step should read. It ends early if their records turn out larger. */
+  #stepDocuments(segment: Segment): number {
+    const fittingBatch = Math.ceil(STEP_BYTES / Math.max(1, segment.postingBytesPerDocument));
+    return Math.min(
+      this.#context.limits.stepDocuments,
+      segment.rowsThatFit(4 * STEP_BYTES),
+      fittingBatch,
+    );
+  }
+
   #claim(segment: Segment, writtenFlush: number): Mark[] {
-    const count = Math.min(this.#context.limits.stepDocuments, segment.rowsThatFit(4 * STEP_BYTES));
+    const count = this.#stepDocuments(segment);
     const isSetAside = this.#setAsideTest(segment);
     const isDiskLow = this.#context.disk.level !== 'ok';
     const claimed: Mark[] = [];
@@ -237,13 +248,13 @@ export class RowWriter {
   }
 
   /** A damaged row marks its bucket as damaged, since its postings cannot be found any more. */
-  async #readRows(segment: Segment, marks: readonly Mark[]): Promise<(OldRow | null)[]> {
-    const storeKeys = marks.map(({ bucket, key }) => segment.keys.record('rows', bucket, key));
+  async #readRows(segment: Segment, keys: readonly DocumentKey[]): Promise<(OldRow | null)[]> {
+    const storeKeys = keys.map(({ bucket, key }) => segment.keys.record('rows', bucket, key));
     return (await getAll(this.#context.store, storeKeys)).map((stored, i) => {
       if (stored === undefined) return null;
-      const [storeKey, mark] = [storeKeys[i] as Buffer, marks[i] as Mark];
-      const row = decodeRow(storeKey, stored, mark);
-      if (row === null) segment.damaged.add(mark.bucket);
+      const [storeKey, document] = [storeKeys[i] as Buffer, keys[i] as DocumentKey];
+      const row = decodeRow(storeKey, stored, document);
+      if (row === null) segment.damaged.add(document.bucket);
       return row && { row, bytes: storeKey.length + stored.length };
     });
   }
@@ -255,7 +266,7 @@ export class RowWriter {
   ): Promise<(Loaded | null)[]> {
     const loads: Promise<Loaded | null>[] = [];
     const start = (version: KeyVersion | null) => {
-      const known = version && this.#context.pendingRows.take(segment.definition.id, version.meta);
+      const known = version && this.#context.pendingRows.get(segment.definition.id, version.meta);
       const load =
         known === undefined
           ? this.#loadOne(segment, version as KeyVersion)
@@ -302,6 +313,7 @@ export class RowWriter {
   async #readAhead(segment: Segment) {
     const { store, limits } = this.#context;
     const { storagePrefix } = segment.keys;
+    const maxDocuments = this.#stepDocuments(segment);
     const versions: KeyVersion[] = [];
     const cursors = new Map<number, ByteKey | null>();
     let budget = limits.stepDocuments;
@@ -316,10 +328,14 @@ export class RowWriter {
         for (;;) {
           const next = dataKey(storagePrefix, bucket, 0, cursor);
           if (Buffer.compare(maxKey(start, next), lt) >= 0) break;
-          if (budget <= 0 || readBytes >= STEP_BYTES)
+          if (budget <= 0 || readBytes >= STEP_BYTES || versions.length >= maxDocuments)
             return { versions, cursors: cursors.set(bucket, cursor) };
           const range = { gte: maxKey(start, next), lt, readAheadBytes: BACKFILL_READ_BYTES };
-          const page = await readFirstPage(store, range, budget);
+          const page = await readFirstPage(
+            store,
+            range,
+            Math.min(budget, maxDocuments - versions.length),
+          );
           budget -= SEEK_COST_DOCUMENTS + page.length;
           if (page.length === 0) {
             // The last range may end beyond database 0, but the bucket then ends with it.
@@ -369,12 +385,15 @@ export class RowWriter {
       for (const mark of done)
         if (segment.isLatest(mark))
           batch.del(segment.keys.record('markers', mark.bucket, mark.key));
-      segment.replacing = rows.changedKeys;
-      for (const onReplacing of segment.readers) onReplacing(rows.changedKeys);
+      segment.replacing = rows.replaced;
+      for (const onReplacing of segment.readers) onReplacing(rows.replaced);
     });
     segment.replacing = [];
     rows.onWritten();
-    for (const mark of done) segment.deleteMark(mark);
+    for (const mark of done) {
+      segment.deleteMark(mark);
+      if (mark.meta) this.#context.pendingRows.delete(segment.definition.id, mark.meta);
+    }
   }
 
   /**

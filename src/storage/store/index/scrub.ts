@@ -144,7 +144,8 @@ class SegmentScrub {
       const row = decodeRow(storeKey, stored);
       rowCount++;
       if (row === null) hasBadRecord = true;
-      else if (!marked.has(row.key)) rowSum = digestPlus(rowSum, row.crc);
+      else if (hasReached(progress, row.key) && !marked.has(row.key))
+        rowSum = digestPlus(rowSum, row.crc);
       for (const term of row?.terms ?? []) {
         const posting = keys.posting(term, bucket, row?.key ?? '');
         postingSum = digestPlus(postingSum, crcOfStored(sealRecord(posting)));

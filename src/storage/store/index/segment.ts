@@ -23,6 +23,7 @@ import {
   INDEX_TABLES,
   openRecord,
   type Progress,
+  type Row,
   SegmentKeys,
   sealRecord,
   tableOf,
@@ -37,6 +38,18 @@ export interface Mark extends DocumentKey {
   readonly meta: KeyMeta | null | undefined;
 }
 
+/** A row as the store holds it. */
+export interface OldRow {
+  readonly row: Row;
+  readonly bytes: number;
+}
+
+/** A key whose row a batch changes, and its row before that batch. */
+export interface ReplacedRow {
+  readonly key: ByteKey;
+  readonly old: OldRow | null;
+}
+
 interface UnloadedMarks {
   /** The store key at which the current pass over the markers continues, or null at its start. */
   cursor: Uint8Array | null;
@@ -48,6 +61,7 @@ interface UnloadedMarks {
 
 /** The heap that a mark and its metadata take. */
 const MARK_BYTES = 350;
+const TYPICAL_POSTING_BYTES = 48;
 /** Indexing any document costs about as much as analyzing this many bytes. */
 const DOCUMENT_OVERHEAD_BYTES = 512;
 /** Of a larger hash or JSON document, an index usually needs only a small part. */
@@ -70,17 +84,19 @@ export class Segment {
   readonly markCounts = new Uint32Array(BUCKETS);
   /** The `markMemory` and the `documentWeight` of `marks`. */
   markBytes = 0;
-  backlogBytes = 0;
+  #markWeight = 0;
+  /** The average size of a document's postings. */
+  postingBytesPerDocument = 0;
   /** Set if the store may have markers that `marks` lacks. Queries wait until the indexer has loaded them. */
   unloaded: UnloadedMarks | null = null;
   /** The buckets with damaged records, which the indexer has yet to start clearing. */
   readonly damaged = new Set<number>();
   /** By bucket: until when the indexer skips it because of damaged data, in monotonic time. */
   readonly setAsideUntil = new Map<number, number>();
-  /** The keys whose rows are in a batch that is being written. */
-  replacing: readonly ByteKey[] = [];
+  /** The rows in a batch that is being written. `progress` does not reflect it yet. */
+  replacing: readonly ReplacedRow[] = [];
   /** Each running query is told of the rows that the indexer is about to replace. */
-  readonly readers = new Set<(keys: readonly ByteKey[]) => void>();
+  readonly readers = new Set<(rows: readonly ReplacedRow[]) => void>();
   /** Rises before any bucket's records are cleared, which invalidates the running queries. */
   generation = 0;
 
@@ -88,6 +104,25 @@ export class Segment {
     this.keys = keys;
     this.definition = definition;
     this.progress = progress;
+    this.updateAverages();
+  }
+
+  /**
+   * Estimates the work of indexing the marked keys, in bytes. A kilobyte of text has hundreds of postings,
+   * and writing those takes several times as long as reading the document.
+   */
+  get backlogBytes(): number {
+    return this.#markWeight + this.marks.size * this.postingBytesPerDocument;
+  }
+
+  /** Call after `progress` has changed. */
+  updateAverages(): void {
+    let [postings, documents] = [0, 0];
+    for (const progress of this.progress) {
+      postings += progress?.postings ?? 0;
+      documents += progress?.documents ?? 0;
+    }
+    this.postingBytesPerDocument = (TYPICAL_POSTING_BYTES * postings) / Math.max(1, documents);
   }
 
   /** Whether flushes must write markers for the bucket. */
@@ -124,7 +159,7 @@ export class Segment {
     if (earlier !== undefined) this.deleteMark(earlier);
     this.markBytes += markMemory(mark.key);
     (this.markCounts[mark.bucket] as number)++;
-    this.backlogBytes += documentWeight(mark.meta);
+    this.#markWeight += documentWeight(mark.meta);
     this.marks.set(mark.key, mark);
   }
 
@@ -138,7 +173,7 @@ export class Segment {
     this.marks.delete(mark.key);
     this.markBytes -= markMemory(mark.key);
     (this.markCounts[mark.bucket] as number)--;
-    this.backlogBytes -= documentWeight(mark.meta);
+    this.#markWeight -= documentWeight(mark.meta);
   }
 }
 

@@ -201,6 +201,23 @@ describe('an index', () => {
     await state.close();
   });
 
+  it('counts the postings that marked keys will need as backlog', async () => {
+    const { state, shard, analyzer } = await openIndexedShard({
+      indexLimits: { delayWritesBytes: 50_000 },
+    });
+    const words = Object.fromEntries(Array.from({ length: 200 }, (_, i) => [`f${i}`, `w${i}`]));
+    await updateCollection(shard, 'doc:text', words);
+    await settle(state);
+    const analysis = gate();
+    analyzer.onRead = () => analysis.opened;
+    for (const key of keysUpTo(10)) await updateCollection(shard, key, words);
+    await state.flush();
+    expect(state.indexes.backlogged).toHaveLength(1);
+    analysis.open();
+    await settle(state);
+    expect(state.indexes.backlogged).toEqual([]);
+  });
+
   it('counts the markers of a changed key toward the size of the next flush', async () => {
     const { state, shard } = await openIndexedShard();
     for (let id = 8; id < 18; id++) state.indexes.add({ ...INDEX, id });
