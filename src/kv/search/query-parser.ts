@@ -149,12 +149,16 @@ const isKeyword = (token: Token, lowercase: string): boolean =>
   token.text.length === lowercase.length &&
   token.text.toLowerCase() === lowercase;
 
+/** A parameter that is not an attribute such as `$weight:`, or a comparison. */
+const DIALECT_2_SYNTAX = /\$\w{1,64}(?![\w:])|@\w{1,64} ?[<>!=]=?[ \d$-]/;
+
 const CLAUSE_STARTS = new Set<Token['kind']>(['(', '-', '~', '%', 'field', 'wildcard']);
 
 type FieldOf<Type extends Field['type']> = Extract<Field, { type: Type }>;
 
 class QueryParser {
   readonly #schema: Schema;
+  readonly #query: ByteKey;
   readonly #options: QueryOptions;
   readonly #isDialect1: boolean;
   readonly #tokens: readonly Token[];
@@ -170,6 +174,7 @@ class QueryParser {
 
   constructor(schema: Schema, query: ByteKey, options: QueryOptions) {
     this.#schema = schema;
+    this.#query = query;
     this.#options = options;
     this.#isDialect1 = options.dialect === 1;
     this.#tokens = tokenize(query, options.dialect);
@@ -628,12 +633,14 @@ class QueryParser {
   /** Like Redis, gives the next token's offset, and quotes the last token that has any text. */
   #syntaxError(): CommandError {
     const near = this.#tokens.findLast(({ text }, i) => i <= this.#position && text !== '');
-    return errorAt('Syntax error', this.#peek().offset, near?.text ?? '');
+    const needsDialect2 = this.#isDialect1 && DIALECT_2_SYNTAX.test(this.#query);
+    const hint = needsDialect2 ? ' (parameters, comparisons and vectors need DIALECT 2)' : '';
+    return errorAt('Syntax error', this.#peek().offset, near?.text ?? '', hint);
   }
 }
 
-const errorAt = (problem: string, offset: number, near: ByteKey): CommandError =>
-  new CommandError(`${problem} at offset ${offset} near ${excerpt(near)}`);
+const errorAt = (problem: string, offset: number, near: ByteKey, hint = ''): CommandError =>
+  new CommandError(`${problem} at offset ${offset} near ${excerpt(near)}${hint}`);
 
 function weightOf(text: ByteKey): number {
   const weight = parseDouble(fromByteKey(text));

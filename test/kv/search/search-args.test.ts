@@ -114,6 +114,13 @@ describe('the query language', () => {
     expect(parse(query, 2)).toBe(second);
   });
 
+  it.each(['@t:{$word}', '@n>=1', '*=>[KNN 1 @v $vec]'])(
+    'says that %s needs dialect 2',
+    (query) => {
+      expect(() => search(query)).toThrow(/^Syntax error at offset .* need DIALECT 2\)$/);
+    },
+  );
+
   it.each([
     ['((*))', '*'],
     ["w'a?\\*b*'", 'wildcard<a?\\*b*>'],
