@@ -329,7 +329,8 @@ function searchPlan(rng: Rng): Plan {
     limits: rng.below(2) === 0 ? tinyLimits(rng, [[1_500, 5_000], [5_000]]) : [],
     options: { ...base.options, shards: rng.pick([1, 2, 2, 3]), tickMs: 100, heartbeatMs: 200 },
   };
-  return rng.below(4) === 0 ? withColdData(plan, rng) : plan;
+  // Each GC batch reads dozens of markers. With cold data, tiny batches would not finish in time.
+  return rng.below(4) === 0 ? withColdData({ ...plan, gcBatchSize: 1000 }, rng) : plan;
 }
 
 /** A light load and mostly default options, since tiny buffers would cause waits of their own. */
