@@ -30,6 +30,8 @@ export const SLICE_MS = {
   storeWrites: 1,
   /** Analyzing documents for secondary indexes, and building their batches. */
   indexing: 5,
+  /** The same for a new index. It lasts for minutes, and no write waits for it. */
+  backfill: 1,
   /** One turn of one search. The searches of a node take turns. */
   search: 2,
   /** Verifying and encoding the records of one outgoing snapshot. */

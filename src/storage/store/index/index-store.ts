@@ -14,7 +14,6 @@
  */
 
 import type { IndexStats } from '../../../api/search.js';
-import { SLICE_MS, Slicer } from '../../../common/steps.js';
 import type { BucketRange, Descriptor, Span } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import type { ShardState } from '../types.js';
@@ -26,7 +25,7 @@ import { listSegments, readSegment, type Segment } from './segment.js';
 import type { SegmentTable } from './segment-table.js';
 import type { Analyzer, IndexDefinition, IndexId, IndexLimits } from './types.js';
 
-type IndexContext = Omit<IndexerContext, 'analyzer' | 'slicer' | 'pendingRows'>;
+type IndexContext = Omit<IndexerContext, 'analyzer' | 'pendingRows'>;
 
 export class IndexStore {
   /** Called when a query names an index that is not in `definitions`. */
@@ -47,9 +46,8 @@ export class IndexStore {
     const onStep = (): void => {
       for (const listener of this.#stepListeners) listener();
     };
-    const slicer = new Slicer(context.clock, SLICE_MS.indexing);
     this.#indexer = analyzer
-      ? new Indexer({ ...context, analyzer, slicer, pendingRows: this.pendingRows }, table, onStep)
+      ? new Indexer({ ...context, analyzer, pendingRows: this.pendingRows }, table, onStep)
       : null;
   }
 

@@ -19,6 +19,7 @@
 
 import type { Timer } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
+import { SLICE_MS } from '../../../common/steps.js';
 import { contains, type Span } from '../../../shard/descriptor.js';
 import { META_GROUP } from '../../../shard/ids.js';
 import { BUCKETS } from '../../../shard/slot.js';
@@ -62,7 +63,8 @@ export class Indexer {
   repairs = 0;
   readonly #context: IndexerContext;
   readonly #table: SegmentTable;
-  readonly #rows: RowWriter;
+  readonly #markerWriter: RowWriter;
+  readonly #backfillWriter: RowWriter;
   readonly #onStep: () => void;
   #isRunning = false;
   #needsReconcile = false;
@@ -77,7 +79,8 @@ export class Indexer {
   constructor(context: IndexerContext, table: SegmentTable, onStep: () => void) {
     this.#context = context;
     this.#table = table;
-    this.#rows = new RowWriter(context);
+    this.#markerWriter = new RowWriter(context, SLICE_MS.indexing);
+    this.#backfillWriter = new RowWriter(context, SLICE_MS.backfill);
     this.#onStep = onStep;
   }
 
@@ -257,7 +260,7 @@ export class Indexer {
   async #indexMarked(segment: Segment): Promise<boolean> {
     const hasLoaded = segment.unloaded !== null && this.#table.hasRoomForMark(segment, '');
     if (hasLoaded) await this.#loadMarks(segment);
-    return (await this.#rows.indexMarked(segment, this.#table.writtenFlush)) || hasLoaded;
+    return (await this.#markerWriter.indexMarked(segment, this.#table.writtenFlush)) || hasLoaded;
   }
 
   /** Reads inside the writer's queue, so that no flush can add a marker between the read and its result. */
@@ -288,7 +291,7 @@ export class Indexer {
    * would refuse writes. So a backfill pauses well before that.
    */
   async #backfill(segment: Segment): Promise<boolean> {
-    return this.#context.disk.hasAmpleSpace && this.#rows.backfill(segment);
+    return this.#context.disk.hasAmpleSpace && this.#backfillWriter.backfill(segment);
   }
 
   async #clearBuckets(segment: Segment): Promise<boolean> {

@@ -10,7 +10,7 @@
 import { maxKey, minEnd } from '../../../api/key-range.js';
 import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
-import type { Slicer, Steps } from '../../../common/steps.js';
+import { Slicer, type Steps } from '../../../common/steps.js';
 import { readFirstPage } from '../../engine/ordered-store.js';
 import { reportCorruption } from '../context.js';
 import { DATA_KEY_HEADER_BYTES, dataKey } from '../encoding/keys.js';
@@ -30,7 +30,8 @@ import type { Analysis, AnalysisFailure, Analyzer, IndexLimits } from './types.j
 const MIB = 1024 * 1024;
 /** Bounds each of the things that a step holds: its documents, their old rows, and its batch. */
 const STEP_BYTES = 2 * MIB;
-const BACKFILL_READ_BYTES = 1 * MIB;
+/** The records of one read are created and verified without yielding. */
+const BACKFILL_READ_BYTES = 256 * 1024;
 /**
  * A backfill step counts each range read as this many documents. On a busy node a read takes an
  * event-loop iteration even if it finds nothing, and the marked keys wait until the step has ended.
@@ -42,7 +43,6 @@ export interface RowWriterContext extends GcContext {
   readonly pendingRows: PendingRowCache;
   readonly analyzer: Analyzer;
   readonly limits: IndexLimits;
-  readonly slicer: Slicer;
 }
 
 /** A key of the index's type, as it was read from the store. */
@@ -60,14 +60,17 @@ const PAGE_MISMATCH = new Error('a page does not match its reference');
 
 export class RowWriter {
   readonly #context: RowWriterContext;
+  readonly #slicer: Slicer;
   /** Reads the latest pages. A view would serve them only one at a time. */
   readonly #livePages: PageView;
 
   /** Marks whose records would grow. They stay pending while disk space is low. */
   readonly #needSpace = new WeakSet<Mark>();
 
-  constructor(context: RowWriterContext) {
+  /** @param sliceMs - How long a step may hold the event loop at a time. */
+  constructor(context: RowWriterContext, sliceMs: number) {
     this.#context = context;
+    this.#slicer = new Slicer(context.clock, sliceMs);
     this.#livePages = {
       snapshot: new ReadBatcher(context.store),
       fail() {
@@ -102,7 +105,7 @@ export class RowWriter {
     const rows = new RowBatch(segment);
     const isDiskLow = this.#context.disk.level !== 'ok';
     const needSpace = this.#needSpace;
-    await this.#context.slicer.run(
+    await this.#slicer.run(
       (function* (): Steps {
         for (const [i, mark] of marks.entries()) {
           const document = loaded[i];
@@ -139,7 +142,7 @@ export class RowWriter {
     const loaded = await this.#load(segment, outdated);
     const rows = new RowBatch(segment);
     let count = 0;
-    await this.#context.slicer.run(
+    await this.#slicer.run(
       (function* (): Steps {
         for (; count < loaded.length && rows.bytes < STEP_BYTES; count++) {
           const version = versions[count] as KeyVersion;
@@ -275,7 +278,7 @@ export class RowWriter {
       load.catch(() => undefined);
       loads.push(load);
     };
-    await this.#context.slicer.run(
+    await this.#slicer.run(
       (function* (): Steps {
         let bytes = 0;
         for (const version of versions) {
@@ -378,10 +381,9 @@ export class RowWriter {
   }
 
   async #write(segment: Segment, rows: RowBatch, done: readonly Mark[]): Promise<void> {
-    const { writer, slicer } = this.#context;
     // No flush runs while the writer fills this batch, so the marks cannot change in between.
-    await writer.write(async (batch) => {
-      await slicer.run(rows.writeTo(batch));
+    await this.#context.writer.write(async (batch) => {
+      await this.#slicer.run(rows.writeTo(batch));
       for (const mark of done)
         if (segment.isLatest(mark))
           batch.del(segment.keys.record('markers', mark.bucket, mark.key));
