@@ -75,6 +75,11 @@ const REPLY_TOO_LARGE = errorReply(
   `ERR the reply would exceed ${MAX_REPLY_BYTES} bytes; request fewer results with LIMIT, or fewer fields with RETURN`,
 );
 
+const DROP_IN_OTHER_DATABASE = errorReply(
+  'NOT_FOUND',
+  'Unknown Index name: indexes exist only in database 0',
+);
+
 function usesCatalog(request: Request): boolean {
   if (request.kind === 'command') return request.spec.usesCatalog === true;
   return request.kind !== 'once' && request.members.some(usesCatalog);
@@ -201,6 +206,8 @@ export class SearchRouter implements Router {
     const { catalog, onCatalogChanged } = this.#deps;
     const { name, args } = command;
     const withDocuments = deletesDocuments(args);
+    // A client that tidies up its own database must not delete the documents of database 0.
+    if (command.database !== 0) return DROP_IN_OTHER_DATABASE;
     const isEnabled =
       catalog.isKnownToBeEnabled ||
       (await catalog.fetchClusterVersion(routed)) >= SEARCH_CLUSTER_VERSION;

@@ -17,6 +17,7 @@ const EXCEPTIONS: ReadonlyMap<string, readonly string[]> = new Map(
     dangerous: 'info',
     'keyspace dangerous': 'flushall flushdb keys restore',
     'set sortedset list dangerous': 'sort sort_ro',
+    'search dangerous': 'ft.dropindex',
     'admin dangerous': 'lastsave role bgrewriteaof bgsave save psync sync',
     connection: 'asking command readonly readwrite wait waitaof',
     'scripting write': 'function|delete function|flush function|load function|restore',

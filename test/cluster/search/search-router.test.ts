@@ -275,6 +275,14 @@ describe('FT.DROPINDEX with DD', () => {
     expect(await run('FT._LIST')).toEqual([]);
   });
 
+  it('is refused in another database', async () => {
+    const { run, keyspace } = withDocuments(3);
+    const request = commandRequest({ ...parse('FT.DROPINDEX orders DD'), database: 1 });
+    expect(await run(request)).toMatch(/only in database 0/);
+    expect(keyspace.keys()).toHaveLength(3);
+    expect(await run('FT._LIST')).toEqual(['orders']);
+  });
+
   it('deletes nothing if an earlier try has found another index of that name', async () => {
     const { run, state, keyspace } = withDocuments(3);
     const earlierId = 95;
