@@ -8,7 +8,11 @@ import type { EpochMs } from '../../common/time.js';
 import { settleAll } from '../../storage/store/index/documents.js';
 import { type DocumentKey, type Row, toRow } from '../../storage/store/index/encoding.js';
 import type { IndexView, PendingKey } from '../../storage/store/index/index-view.js';
-import { type PendingRowCache, rowMemory } from '../../storage/store/index/pending-row-cache.js';
+import {
+  PENDING_ROW_CACHE_BYTES,
+  type PendingRowCache,
+  rowMemory,
+} from '../../storage/store/index/pending-row-cache.js';
 import type { IndexDefinition, StoredDocument } from '../../storage/store/index/types.js';
 import type { ReadTime } from '../evaluation/shard-source.js';
 import { candidateRows, firstTermIn } from './candidates.js';
@@ -58,9 +62,10 @@ export class ShardIndexSource implements IndexSource {
   readonly #cache: PendingRowCache;
   /**
    * A scored query goes over the pending keys once per term. It keeps the rows that it has found in the
-   * cache, since the indexer removes them from there.
+   * cache, since the indexer removes them from there. It keeps no more than the cache can hold.
    */
   readonly #knownRows: Row[] = [];
+  #knownBytes = 0;
   #unknownKeys: readonly PendingKey[] | null = null;
   /** Log time at the view's instant, which decides what has expired. */
   readonly #logTime: EpochMs;
@@ -173,8 +178,10 @@ export class ShardIndexSource implements IndexSource {
       const { meta } = pending;
       if (meta !== undefined && meta?.type !== keyType) continue;
       const row = meta && cache.get(id, meta);
-      if (row) known.push(row);
-      else unknown.push(pending);
+      if (row && this.#knownBytes < PENDING_ROW_CACHE_BYTES) {
+        known.push(row);
+        this.#knownBytes += rowMemory(row);
+      } else unknown.push(pending);
     }
     this.#unknownKeys = unknown;
     yield known;

@@ -155,7 +155,9 @@ export class IndexStore {
     const shard = this.#context.replicas.shards.get(state.descriptor.shard);
     const parts = this.#readyParts(state, id, buckets);
     if (shard === undefined || parts === null) return null;
-    return new IndexView(shard, buckets, parts, (segment, bucket) => this.repair(segment, bucket));
+    return new IndexView(shard, buckets, parts, this.limits.viewReplacedKeys, (segment, bucket) =>
+      this.repair(segment, bucket),
+    );
   }
 
   #readyParts({ descriptor }: ShardState, id: IndexId, buckets: BucketRange): Part[] | null {

@@ -13,7 +13,7 @@
  */
 
 import { partitionPoint } from '../../../common/binary-search.js';
-import { asBuffer } from '../../../common/bytes.js';
+import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
 import { NameMap } from '../../../common/map-key.js';
 import { type BucketRange, contains } from '../../../shard/descriptor.js';
@@ -97,15 +97,19 @@ export class IndexView {
   /** The view's rows of the keys that the indexer has begun to change. Null if the key had none. */
   readonly #replaced = new NameMap<Row | null | 'in-view'>();
   #replacedBytes = 0;
+  readonly #maxReplacedKeys: number;
+  #hasStoppedTracking = false;
 
   /** Must be called between two log entries, with parts that are ready, in bucket order. */
   constructor(
     shard: ShardAccess,
     buckets: BucketRange,
     parts: readonly Part[],
+    maxReplacedKeys: number,
     onDamage: OnDamage,
   ) {
     const { store, pages, overlay } = shard.context;
+    this.#maxReplacedKeys = maxReplacedKeys;
     this.#onDamage = onDamage;
     this.#latest = new ReadBatcher(store);
     this.#shard = shard;
@@ -135,24 +139,35 @@ export class IndexView {
       readAheadBytes: READ_AHEAD_BYTES,
     });
     for (const { segment } of parts) {
-      this.#onReplacing(segment.replacing);
+      this.#track(segment.replacing);
       this.#replacedBytes = 0;
       segment.readers.add(this.#onReplacing);
     }
   }
 
+  readonly #onReplacing = (rows: readonly ReplacedRow[]): void => {
+    if (this.#replaced.size < this.#maxReplacedKeys) this.#track(rows);
+    else this.#hasStoppedTracking = true;
+  };
+
   /**
    * A batch that was being written when the view was opened may or may not be in it. Its old rows are
    * always kept, so that the rows agree with `progress`. Those of later batches can be read again.
    */
-  readonly #onReplacing = (rows: readonly ReplacedRow[]): void => {
+  #track(rows: readonly ReplacedRow[]): void {
     const hasRoom = this.#replacedBytes < MAX_REPLACED_BYTES;
     for (const { key, old } of rows) {
       if (this.#replaced.has(key)) continue;
       this.#replaced.set(key, old && (hasRoom ? old.row : 'in-view'));
       this.#replacedBytes += old?.bytes ?? 0;
     }
-  };
+  }
+
+  /** Returns where the view's row of a key is, or undefined if it is still in the live store. */
+  #replacedRow(key: ByteKey): Row | null | 'in-view' | undefined {
+    const row = this.#replaced.get(key);
+    return row === undefined && this.#hasStoppedTracking ? 'in-view' : row;
+  }
 
   #addDirty(cachedKey: CachedKey, pages?: UnflushedPages): void {
     if (!this.covers(cachedKey)) return;
@@ -266,11 +281,11 @@ export class IndexView {
     const { records } = this.#shard.context;
     const values = await this.#readLive(storeKeys, (i, stored) => {
       // A row that is being replaced or cleared could enter the cache after the writer has removed it.
-      if (!this.#replaced.has((keys[i] as DocumentKey).key) && this.#isValid)
+      if (this.#replacedRow((keys[i] as DocumentKey).key) === undefined && this.#isValid)
         records.set(storeKeys[i] as Buffer, stored);
     });
     // Looked up after the read, because the indexer may have written its batch in the meantime.
-    const replaced = keys.map(({ key }) => this.#replaced.get(key));
+    const replaced = keys.map(({ key }) => this.#replacedRow(key));
     if (replaced.includes('in-view'))
       await this.#reread(storeKeys, values, (i) => replaced[i] === 'in-view');
     return keys.map((document, i) => {

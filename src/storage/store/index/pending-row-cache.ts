@@ -5,7 +5,7 @@ import type { KeyMeta } from '../types.js';
 import type { Row } from './encoding.js';
 import type { IndexId } from './types.js';
 
-const MAX_BYTES = 24 * 1024 * 1024;
+export const PENDING_ROW_CACHE_BYTES = 24 * 1024 * 1024;
 const ROW_OVERHEAD_BYTES = 400;
 const TERM_BYTES = 40;
 
@@ -19,7 +19,10 @@ const memoryOf = (entry: Entry): number => entry.reduce((sum, { row }) => sum + 
 
 /** Every write creates a new metadata object, which therefore identifies one version of one key. */
 export class PendingRowCache {
-  readonly #rows = new LRUCache<KeyMeta, Entry>({ maxSize: MAX_BYTES, sizeCalculation: memoryOf });
+  readonly #rows = new LRUCache<KeyMeta, Entry>({
+    maxSize: PENDING_ROW_CACHE_BYTES,
+    sizeCalculation: memoryOf,
+  });
 
   get(indexId: IndexId, version: KeyMeta): Row | undefined {
     return this.#rows.get(version)?.find((each) => each.indexId === indexId)?.row;

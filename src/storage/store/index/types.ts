@@ -67,6 +67,8 @@ export interface IndexLimits {
   readonly delayWritesBytes: number;
   /** Above this `backlogBytes`, queries wait for the indexer instead of analyzing the documents. */
   readonly delayQueriesBytes: number;
+  /** How many replaced rows a view tracks. Beyond that, it reads all rows from its snapshot, more slowly. */
+  readonly viewReplacedKeys: number;
 }
 
 const MIB = 1024 * 1024;
@@ -76,4 +78,5 @@ export const DEFAULT_INDEX_LIMITS: IndexLimits = {
   markMemoryBytes: 24 * MIB,
   delayWritesBytes: 12 * MIB,
   delayQueriesBytes: 48 * MIB,
+  viewReplacedKeys: 65_536,
 };

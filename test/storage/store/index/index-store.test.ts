@@ -121,8 +121,11 @@ describe('an index', () => {
     analysis.open();
   });
 
-  it('shows a view the state at its instant, whatever is indexed afterward', async () => {
-    const { state, shard } = await openIndexedShard();
+  it.each([
+    ['a few rows', {}],
+    ['more rows than it tracks', { viewReplacedKeys: 5, stepDocuments: 4 }],
+  ])('shows a view the state at its instant, although %s are replaced', async (_, indexLimits) => {
+    const { state, shard } = await openIndexedShard({ indexLimits });
     await load(shard, 50);
     await settle(state);
     const view = openView(state, shard);
