@@ -41,8 +41,8 @@ export class IndexRestore {
   async restore(indexes: readonly IndexArgs[]): Promise<void> {
     if (indexes.length === 0) return;
     const listing = retry(this.#options.timeoutMs, () => readIndexes(this.#client));
-    // A full restore needs no right to read. Replacing is correct whatever the cluster has.
-    const existing = (await (this.#policy === 'replace' ? ifAllowed(listing) : listing)) ?? [];
+    // A full restore needs no right to read. Only `keep` depends on what the cluster has.
+    const existing = (await (this.#policy === 'keep' ? listing : ifAllowed(listing))) ?? [];
     for (const index of indexes) {
       const other = existing.find(({ name }) => name === index.name);
       if (other !== undefined && isSameIndex(index, other)) continue;
