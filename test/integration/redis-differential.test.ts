@@ -220,7 +220,7 @@ describe.skipIf(!REDIS_SERVER)(
       const shared = ourNames.filter((name) => theirNames.includes(name));
       expect(shared.length).toBeGreaterThan(300);
       const [categories = [], theirCategories = []] = await lists('acl', 'cat');
-      expect(categories).toEqual([...theirCategories, 'json']);
+      expect(categories).toEqual([...theirCategories, 'json', 'search']);
       for (const category of theirCategories) {
         const [ours, theirs] = (await lists('acl', 'cat', category)).map((names) =>
           shared.filter((name) => names.includes(name)),
