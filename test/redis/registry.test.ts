@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
-import { RESP_SPECS } from '../../src/redis/commands/table.js';
+import { checkSearchRule, RESP_SPECS } from '../../src/redis/commands/table.js';
 import { CommandRegistry, resolveCommand } from '../../src/redis/registry.js';
 import { DEFAULT_RESP_LIMITS } from '../../src/redis/types.js';
 import { encodeCommand } from './support/encode-command.js';
@@ -26,4 +26,12 @@ it('folds only letters, and matches no prototype property, empty name or long na
     expect(resolve(name, 'k')).toMatch(/^ERR unknown command/);
     expect(resolve('client', name)).toMatch(/^ERR unknown subcommand/);
   }
+});
+
+it('refuses the ACL rules for search commands while a node of 1.0.0 could meet them', () => {
+  for (const rule of ['+@search', '-@search', '+ft.search', '-ft._list']) {
+    expect(checkSearchRule(rule, 13)).toContain('needs cluster version 14');
+    expect(checkSearchRule(rule, 14)).toBeNull();
+  }
+  expect(checkSearchRule('+@read', 13)).toBeNull();
 });

@@ -8,6 +8,7 @@ import { sha1Hex } from '../../../src/kv/scripting/source.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';
+import { call } from './redis-client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
@@ -267,4 +268,19 @@ it('keeps the log for a follower that restarts, since it has no room for a snaps
   expect(log(leader).lastCompacted.index).toBeLessThanOrEqual(lastIndex);
   follower.start();
   await scenario.execute(rename(), leader);
+});
+
+it('refuses a new index, but still answers queries and drops indexes', async () => {
+  const scenario = await Scenario.open({ options: { ...options, shards: 2 } });
+  const create = (name: string) => command('ft.create', name, 'SCHEMA', 'status', 'TAG');
+  const count = () => call(scenario, 1, ['FT.SEARCH old @status:{open} LIMIT 0 0']);
+  for (const key of ['a', 'b', 'c']) await scenario.execute(command('hset', key, 'status', 'open'));
+  await scenario.execute(create('old'));
+  expect(await count()).toEqual([[3]]);
+  await fillDisks(scenario);
+  expect(await outcome(scenario, create('new'))).toBe('FULL');
+  await scenario.execute(command('del', 'a'));
+  expect(await count()).toEqual([[2]]);
+  expect(await outcome(scenario, command('ft.dropindex', 'old', 'DD'))).toBe('ran');
+  expect(await scenario.execute(command('exists', 'b', 'c'))).toBe('0');
 });
