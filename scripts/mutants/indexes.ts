@@ -201,6 +201,50 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     caughtBy: scenario('counts documents exactly'),
   },
   {
+    name: 'index: a broad query counts an expired key',
+    edits: [
+      {
+        file: 'src/kv/search/broad-rows.ts',
+        find: 'boolean => view.hasOnlyLiveRows(bucket, time);',
+        replace: 'boolean => true;',
+      },
+    ],
+    caughtBy: scenario('counts neither a key'),
+  },
+  {
+    name: 'index: a broad query counts a pending key twice',
+    edits: [
+      {
+        file: 'src/kv/search/broad-rows.ts',
+        find: 'count -= rows.filter(',
+        replace: 'void rows.filter(',
+      },
+    ],
+    caughtBy: scenario('counts and pages the pending keys'),
+  },
+  {
+    name: 'index: a broad query drops ties at the end of its page',
+    edits: [
+      {
+        file: 'src/kv/search/broad-rows.ts',
+        find: 'term !== lastTerm || key < last.key',
+        replace: 'term !== lastTerm',
+      },
+    ],
+    caughtBy: scenario('breaks a tie by key'),
+  },
+  {
+    name: 'index: a broad query returns an array once per number',
+    edits: [
+      {
+        file: 'src/kv/search/broad-rows.ts',
+        find: 'sortTerm(field, row) === wanted[next++]?.term',
+        replace: 'true',
+      },
+    ],
+    caughtBy: scenario('sorts an array'),
+  },
+  {
     name: 'index: a shard accepts an outdated catalog',
     edits: [
       {

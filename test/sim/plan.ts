@@ -315,6 +315,8 @@ function searchPlan(rng: Rng): Plan {
       markMemoryBytes: rng.pick([KIB, 8 * KIB, KIB * KIB]),
       delayWritesBytes: rng.pick([2 * KIB, 16 * KIB, KIB * KIB]),
       delayQueriesBytes: rng.pick([8 * KIB, KIB * KIB, KIB * KIB]),
+      viewReplacedKeys: rng.pick([2, 65_536]),
+      alwaysTestedCandidates: rng.pick([0, 0, 4096]),
     },
     nodes,
     replicas: 3,

@@ -76,26 +76,34 @@ class Contender {
   }
 }
 
-/** Yields, in pages, the row of each key that is not pending and may satisfy all clauses, once. */
-export async function* candidateRows(
+/**
+ * Returns, in pages, the row of each key that is not pending and may satisfy all clauses, once.
+ *
+ * @returns `too-many` if there are more than `maxCandidates`.
+ */
+export async function candidateRows(
   view: IndexView,
   clauses: readonly Clause[],
   budget: SearchBudget,
-): AsyncGenerator<readonly Row[], void> {
-  const ended = await race(view, clauses, budget);
-  const [winner] = ended;
-  if (winner === undefined) yield* view.rows();
-  else if (winner.postings === null) yield* streamRows(view, winner.clause);
-  else {
-    const keys = await budget.run(intersect(ended));
-    const count = view.rowsPerBatch;
-    for (let start = 0; start < keys.length; start += count)
-      yield await view.readRows(keys.slice(start, start + count));
-  }
+  maxCandidates = Infinity,
+): Promise<AsyncIterable<readonly Row[]> | 'too-many'> {
+  const canExceed = maxCandidates < Infinity && view.estimatedRows > maxCandidates;
+  if (clauses.length === 0) return canExceed ? 'too-many' : view.rows();
+  const ended = await race(view, clauses, budget, canExceed ? maxCandidates : Infinity);
+  if (ended === 'too-many') return ended;
+  if (ended === 'full-scan') return view.rows();
+  const winner = ended[0] as Contender;
+  if (winner.postings === null) return streamRows(view, winner.clause);
+  return view.rowsOf(await budget.run(intersect(ended)));
 }
 
-/** Returns the clauses that have ended first, smallest first. Returns none if a full scan is better. */
-async function race(view: IndexView, clauses: readonly Clause[], budget: SearchBudget) {
+/** Returns the clauses that have ended first, smallest first, or else why it has stopped. */
+async function race(
+  view: IndexView,
+  clauses: readonly Clause[],
+  budget: SearchBudget,
+  maxCandidates: number,
+): Promise<Contender[] | 'full-scan' | 'too-many'> {
   const contenders = clauses
     .map(unionOf)
     // Each range costs a seek.
@@ -103,14 +111,16 @@ async function race(view: IndexView, clauses: readonly Clause[], budget: SearchB
     .slice(0, MAX_RACING_CLAUSES)
     .map((clause) => new Contender(view, clause));
   try {
-    for (let count = 32; contenders.length > 0; count *= 4) {
+    for (let count = 32; ; count = Math.min(4 * count, maxCandidates)) {
       for (const contender of contenders) await contender.readBeyond(count, budget);
       const ended = contenders.filter(({ hasEnded }) => hasEnded).sort((a, b) => a.count - b.count);
       const fewest = ended[0]?.count ?? Math.min(...contenders.map((each) => each.count));
-      if (fewest > MIN_FULL_SCAN_POSTINGS && fewest > FULL_SCAN_SHARE * view.estimatedRows) break;
+      if (fewest > maxCandidates) return 'too-many';
+      if (ended.length === 0 && maxCandidates < Infinity) continue;
+      if (fewest > MIN_FULL_SCAN_POSTINGS && fewest > FULL_SCAN_SHARE * view.estimatedRows)
+        return 'full-scan';
       if (ended.length > 0) return ended;
     }
-    return [];
   } finally {
     for (const { pages } of contenders) await pages.return();
   }
@@ -139,14 +149,12 @@ function* intersect([winner, ...others]: readonly Contender[]): Steps<Posting[]>
  * first matching term nominates it.
  */
 async function* streamRows(view: IndexView, clause: Clause): AsyncGenerator<Row[], void> {
-  const count = view.rowsPerBatch;
   const hasDuplicates = !isSingleTerm(clause);
   for await (const page of view.postings(clause)) {
-    for (let start = 0; start < page.length; start += count) {
-      const postings = page.slice(start, start + count);
-      const rows = await view.readRows(postings);
+    let next = 0;
+    for await (const rows of view.rowsOf(page)) {
       yield hasDuplicates
-        ? rows.filter((row, i) => firstTermIn(clause, row.terms) === postings[i]?.term)
+        ? rows.filter((row) => firstTermIn(clause, row.terms) === page[next++]?.term)
         : rows;
     }
   }

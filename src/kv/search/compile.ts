@@ -8,7 +8,7 @@ import { type Condition, NO_MATCH, NOTHING } from './condition.js';
 import { compilePattern, type PatternMatcher } from './patterns.js';
 import { queryTooLarge } from './query-lexer.js';
 import type { Row } from './row.js';
-import { numberRange, prefixRange, tagTerm, termRange, unionOf } from './terms.js';
+import { isLongTag, numberRange, prefixRange, tagTerm, termRange, unionOf } from './terms.js';
 import { TextConditions } from './text-conditions.js';
 import type { Clause, Pattern, Query, Schema, TagField, VectorQuery } from './types.js';
 import { vectorDistance } from './vector-distance.js';
@@ -71,7 +71,7 @@ class Compiler {
     const work = this.#work;
     switch (query.kind) {
       case 'all':
-        return { clauses: [], test: () => 1 };
+        return { clauses: [], isExact: true, test: () => 1 };
       case 'and':
       case 'or': {
         if (query.children.length === 0 && query.kind === 'or') return NOTHING;
@@ -135,6 +135,7 @@ class Compiler {
     for (const tag of exact) ranges.push(termRange(tagTerm(field, tag)));
     return {
       clauses: matchers.some(({ prefix }) => prefix === '') ? [] : [unionOf(ranges)],
+      isExact: matchers.length === 0 && exact.size === 1 && ![...exact].some(isLongTag),
       test: (row) => testTags(field, exact, matchers, row, this.#work),
     };
   }

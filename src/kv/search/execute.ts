@@ -17,6 +17,7 @@ import type {
   Search,
   SearchResult,
   VectorQuery,
+  Visit,
 } from './types.js';
 import { vectorDistance } from './vector-distance.js';
 import { ITEM_UNITS, startSteps, Work } from './work.js';
@@ -51,16 +52,62 @@ export async function executeSearch(
 
   const vectors = knn === null ? namedRanges : [knn, ...namedRanges];
   const scoreFactor = isScored ? schema.defaultScore : 0;
-  const collector = new Collector(source, search, condition, vectors, scoreFactor, work);
-  if (condition.clauses.every((clause) => clause.length > 0))
-    await source.scan(condition.clauses, (document) => startSteps(collector.visit(document)));
-  const total = Math.min(collector.total, knn?.k ?? Infinity);
-  const matches = await run(source, collector.best.drain(work));
+  const newCollector = (of: Search) =>
+    new Collector(source, of, condition, vectors, scoreFactor, work);
+  const found = await findMatches(source, search, condition, newCollector);
+  const total = Math.min(found.total, knn?.k ?? Infinity);
+  const matches = await run(source, found.best.drain(work));
   if (matches.length === 0) return { total, hits: [] };
 
   const names = vectors.map(({ distanceName }) => distanceName);
   const projection = await run(source, planProjection(schema, search, names, work));
   return { total, hits: await readHits(source, matches, projection) };
+}
+
+/**
+ * Most queries test every candidate. One whose postings alone decide what matches can do less, if the
+ * index also has the order of its results:
+ *
+ * 1. It starts like any other. With few candidates, that is all.
+ * 2. With many, `scan` throws, and the query starts over on a source that has `broad`.
+ * 3. It counts the matches, and then looks for those of its page. See `broad-rows.ts`.
+ * 4. If the page takes too long to find, it tests every candidate after all.
+ */
+async function findMatches(
+  source: IndexSource,
+  search: Search,
+  { clauses, isExact }: Condition,
+  newCollector: (search: Search) => Collector,
+): Promise<Pick<Collector, 'total' | 'best'>> {
+  let collector = newCollector(search);
+  const order = isExact ? indexOrder(search) : undefined;
+  const page = order && {
+    ...order,
+    size: hitsNeeded(search),
+    clause: clauses[0],
+    last: () => collector.best.last,
+  };
+  const broad = page && source.broad;
+  if (page && broad) {
+    const counter = newCollector({ ...search, limit: 0 });
+    const total = (await broad.countOrVisit(page.clause, counter.visit)) + counter.total;
+    const { best, visit } = collector;
+    if (page.size === 0 || (await broad.scanPage(page, total, visit))) return { total, best };
+    source.charge(-best.items.reduce((bytes, match) => bytes + matchBytes(match), 0));
+    collector = newCollector(search);
+  }
+  if (clauses.every((clause) => clause.length > 0))
+    await source.scan(clauses, collector.visit, page);
+  return collector;
+}
+
+/** How to read the index in the order of the results, if all have the same score and that is possible. */
+function indexOrder({ knn, keys, sortBy, limit }: Search) {
+  if (knn !== null || keys !== null) return undefined;
+  if (sortBy === null || limit === 0) return { sortField: null, isDescending: false };
+  if (sortBy.kind !== 'field' || sortBy.field.type !== 'NUMERIC' || sortBy.field.isUnindexed)
+    return undefined;
+  return { sortField: sortBy.field, isDescending: sortBy.isDescending };
 }
 
 /** Most work ends within its first step, and then need not wait for a time slice. */
@@ -111,7 +158,9 @@ class Collector {
     this.#keys = search.keys && new Set(search.keys);
   }
 
-  *visit(document: IndexedDocument): Steps {
+  readonly visit: Visit = (document) => startSteps(this.#test(document));
+
+  *#test(document: IndexedDocument): Steps {
     const { bucket, key, crc } = document;
     const { knn, limit } = this.#search;
     if (this.#keys !== null && !this.#keys.has(key)) return;

@@ -13,7 +13,11 @@ import { contains } from '../../shard/descriptor.js';
 import { StoreFailed } from '../../storage/engine/ordered-store.js';
 import type { Row } from '../../storage/store/index/encoding.js';
 import type { IndexStore } from '../../storage/store/index/index-store.js';
-import { INDEX_CHANGED, type IndexView } from '../../storage/store/index/index-view.js';
+import {
+  INDEX_CHANGED,
+  type IndexView,
+  type ViewKind,
+} from '../../storage/store/index/index-view.js';
 import type { ShardState } from '../../storage/store/types.js';
 import type { AppliedState } from '../apply.js';
 import type { ReadResult, ReadTime } from '../evaluation/shard-source.js';
@@ -33,7 +37,7 @@ import { executeSearch } from './execute.js';
 import { findOpenTransactions, includeOutcomes } from './open-transactions.js';
 import { parseSearch } from './search-args.js';
 import { type SearchBudget, SearchScheduler } from './search-budget.js';
-import { LOG_TIME_BEHIND, ShardIndexSource } from './shard-source.js';
+import { LOG_TIME_BEHIND, NEEDS_BROAD_VIEW, ShardIndexSource } from './shard-source.js';
 import type { Search } from './types.js';
 
 export type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>;
@@ -96,7 +100,10 @@ export class ShardSearches {
       const isReady = () => this.#indexes.isReady(state, index.id, buckets);
       if (!isReady()) await this.#indexes.waitUntil(isReady, READY_WAIT_MS);
       return await this.#scheduler.run(user, deadline, (budget) =>
-        this.#readView(shard, operation, search, time, budget),
+        this.#readView(shard, operation, search, time, budget, 'ordinary').catch((error) => {
+          if (error !== NEEDS_BROAD_VIEW) throw error;
+          return this.#readView(shard, operation, search, time, budget, 'broad');
+        }),
       );
     } catch (error) {
       return this.#toResult(shard, operation, error);
@@ -109,13 +116,15 @@ export class ShardSearches {
     search: Search | null,
     time: ReadTime,
     budget: SearchBudget,
+    kind: ViewKind,
   ): Promise<ReadResult> {
     const { state } = shard;
     const { index, buckets } = operation;
     // Opening a view lists the pending keys in one go, so the queries then take turns.
     if (this.#indexes.estimatePending(state, index.id) > MAX_PENDING_WITHOUT_TURN)
       await budget.checkpoint();
-    if (this.#indexes.isDiskLow) await this.#yieldToCompaction(budget);
+    // A broad view follows an ordinary one, which has waited already.
+    if (this.#indexes.isDiskLow && kind === 'ordinary') await this.#yieldToCompaction(budget);
     const { clusterTime, range, rangeEpoch } = state.descriptor;
     if (state.detached) throw REPLACED;
     if (coveredBuckets(buckets, range) === null) return MOVED;
@@ -125,7 +134,7 @@ export class ShardSearches {
       Math.max(time.now, clusterTime),
     );
     if (blocking.length > 0) return { kind: 'locked', locks: blocking };
-    const view = this.#indexes.openView(state, index.id, buckets);
+    const view = this.#indexes.openView(state, index.id, buckets, kind);
     if (view === null) throw INDEX_CHANGED;
     try {
       if (awaited.length > 0 && !(await includeOutcomes(shard, view, awaited)))

@@ -15,6 +15,7 @@ import {
 } from '../../storage/store/index/pending-row-cache.js';
 import type { IndexDefinition, StoredDocument } from '../../storage/store/index/types.js';
 import type { ReadTime } from '../evaluation/shard-source.js';
+import { countRows, isMostlyCountable, maxWorthTesting, readPage } from './broad-rows.js';
 import { candidateRows, firstTermIn } from './candidates.js';
 import type { SearchBudget } from './search-budget.js';
 import {
@@ -24,10 +25,21 @@ import {
   readContent,
 } from './stored-content.js';
 import { unionOf } from './terms.js';
-import type { Clause, DocumentContent, IndexedDocument, IndexSource } from './types.js';
+import type {
+  BroadSource,
+  Clause,
+  DocumentContent,
+  IndexedDocument,
+  IndexSource,
+  Page,
+  Visit,
+} from './types.js';
 
 /** The query has met an expiry that the clock has passed, but log time has not. See `needsTime`. */
 export const LOG_TIME_BEHIND = new Error('log time must advance first');
+
+/** The query has so many matches that it should start over with a broad view. */
+export const NEEDS_BROAD_VIEW = new Error('the query needs a broad view');
 
 const CONTENT_TOO_LARGE = new RkvError(
   'REPLY_TOO_LARGE',
@@ -55,7 +67,7 @@ interface Loaded<T> {
   readonly position: number;
 }
 
-export class ShardIndexSource implements IndexSource {
+export class ShardIndexSource implements IndexSource, BroadSource {
   readonly #view: IndexView;
   readonly #definition: IndexDefinition;
   readonly #budget: SearchBudget;
@@ -96,11 +108,38 @@ export class ShardIndexSource implements IndexSource {
     return this.#budget.run(steps);
   }
 
-  async scan(clauses: readonly Clause[], visit: (row: Row) => Steps | undefined): Promise<void> {
-    if (this.#view.pending.size > 0)
-      for await (const rows of this.pendingRows()) await this.#visitLive(rows, visit);
-    for await (const rows of candidateRows(this.#view, clauses, this.#budget))
-      await this.#visitLive(rows, visit);
+  get broad(): BroadSource | null {
+    const view = this.#view;
+    return view.kind === 'broad' && isMostlyCountable(view, this.#expiredUntil) ? this : null;
+  }
+
+  /** A row that expires up to this time must be tested. */
+  get #expiredUntil(): number {
+    return Math.max(this.#logTime, this.#undecidedUntil);
+  }
+
+  async scan(clauses: readonly Clause[], visit: Visit, page?: Page): Promise<void> {
+    const view = this.#view;
+    const max = page && view.kind === 'ordinary' ? maxWorthTesting(view, page) : Infinity;
+    const stored = await candidateRows(view, clauses, this.#budget, max);
+    if (stored === 'too-many') throw NEEDS_BROAD_VIEW;
+    if (view.pending.size > 0) await this.#visitPending(visit);
+    for await (const rows of stored) await this.#visitLive(rows, visit);
+  }
+
+  async countOrVisit(clause: Clause | undefined, visit: Visit): Promise<number> {
+    await this.#visitPending(visit);
+    const test = (rows: readonly Row[]) => this.#visitLive(rows, visit);
+    return countRows(this.#view, clause, this.#expiredUntil, this.#budget, test);
+  }
+
+  async scanPage(page: Page, matches: number, visit: Visit): Promise<boolean> {
+    await this.#visitPending(visit);
+    return readPage(this.#view, page, matches, (rows) => this.#visitLive(rows, visit));
+  }
+
+  async #visitPending(visit: Visit): Promise<void> {
+    for await (const rows of this.pendingRows()) await this.#visitLive(rows, visit);
   }
 
   /** Like `totals`, it includes expired keys until they are purged. A document counts once per term. */
@@ -212,7 +251,7 @@ export class ShardIndexSource implements IndexSource {
    * A hash with an expired field is analyzed again without it. Its postings are still good enough to
    * nominate it, because a field that expires can only take terms away.
    */
-  async #visitLive(rows: readonly Row[], visit: (row: Row) => Steps | undefined): Promise<void> {
+  async #visitLive(rows: readonly Row[], visit: Visit): Promise<void> {
     const logTime = this.#logTime;
     const partlyExpired: Row[] = [];
     await this.run(

@@ -22,6 +22,9 @@ export const WORD_OFFSET = 2;
 /** True if the word's term may have been cut off. */
 export const isLongWord = (word: ByteKey): boolean => WORD_OFFSET + word.length >= MAX_TERM_BYTES;
 
+/** True if the tag's term may have been cut off. */
+export const isLongTag = (tag: ByteKey): boolean => 1 + tag.length >= MAX_TERM_BYTES;
+
 export const tagTerm = ({ ordinal }: Field, tag: ByteKey): ByteKey =>
   String.fromCharCode(ordinal) + tag.slice(0, MAX_TERM_BYTES - 1);
 

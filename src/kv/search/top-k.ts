@@ -12,6 +12,16 @@ export class TopK<T> {
     this.#order = order;
   }
 
+  /** In no particular order. */
+  get items(): readonly T[] {
+    return this.#heap;
+  }
+
+  /** The item that the next better one would replace. Undefined while there is room. */
+  get last(): T | undefined {
+    return this.#heap.length < this.#k ? undefined : this.#heap[0];
+  }
+
   /** Returns the item that no longer fits, which can be the new one. */
   add(item: T): T | undefined {
     const heap = this.#heap;

@@ -200,21 +200,51 @@ export interface IndexedDocument extends DocumentRef, Analysis {}
 export type Clause = readonly TermRange[];
 
 /**
+ * Tests a document. It must take well under a millisecond, or else return the steps that finish its work.
+ * Those end before the next document is visited.
+ */
+export type Visit = (document: IndexedDocument) => Steps | undefined;
+
+/** A page of results whose order the index has too. */
+export interface Page {
+  /** How many hits it needs. */
+  readonly size: number;
+  /** The term that all matches have, or undefined if every document matches. */
+  readonly clause: Clause | undefined;
+  /** Null sorts by key. */
+  readonly sortField: NumericField | null;
+  readonly isDescending: boolean;
+  /** The page's last match among the documents visited so far. Undefined until the page is full. */
+  last(): Pick<Hit, 'key' | 'sortKey'> | undefined;
+}
+
+/** Answers a query with an exact condition and many matches, without visiting them all. */
+export interface BroadSource {
+  /**
+   * Each document that satisfies the clause is either counted in the result, or visited once.
+   *
+   * @param clause - A single term, or undefined for all documents.
+   */
+  countOrVisit(clause: Clause | undefined, visit: Visit): Promise<number>;
+  /** Visits every document that could be on the page, and others, once. Returns false if it gives up. */
+  scanPage(page: Page, matches: number, visit: Visit): Promise<boolean>;
+}
+
+/**
  * One index in one shard, at one instant. It holds the documents that are alive and were analyzed
  * without a failure. Every method throws an `RkvError` once the query is out of time or memory.
  */
 export interface IndexSource {
+  /** Null at first (see `scan`), and also if too many documents may have expired. */
+  readonly broad: BroadSource | null;
   /**
    * Visits every document that satisfies all clauses, once and in any order. It may visit others too,
    * so `visit` must test each. Without clauses it visits all documents.
    *
-   * @param visit - Must take well under a millisecond, or else return the steps that finish its work.
-   *   Those end before the next document is visited.
+   * @param page - Given if the query could use `broad` instead. If that would be cheaper, `scan` throws
+   *   before it visits anything, and the query is run again on a new source.
    */
-  scan(
-    clauses: readonly Clause[],
-    visit: (document: IndexedDocument) => Steps | undefined,
-  ): Promise<void>;
+  scan(clauses: readonly Clause[], visit: Visit, page?: Page): Promise<void>;
   /** The number of documents that satisfy the clause. It costs a read of the clause's postings. */
   count(clause: Clause): Promise<number>;
   /** The number of documents, and the sum of their lengths. */

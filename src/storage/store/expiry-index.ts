@@ -1,7 +1,8 @@
 /**
  * Finds a replica's expired keys. Table `expiryIndex` indexes expiry times as of the last flush, and dirty
  * keys cover later changes. An in-memory lower bound per bucket avoids reading buckets in which
- * nothing can have expired.
+ * nothing can have expired. Searches rely on that bound too, so a bound that is too high would make them
+ * count expired keys.
  */
 
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
@@ -132,6 +133,11 @@ export class ExpiryIndex {
     let earliest = Number.POSITIVE_INFINITY;
     for (const bound of this.#fullSweep.bounds) if (bound < earliest) earliest = bound;
     return earliest === Number.POSITIVE_INFINITY ? null : (earliest as EpochMs);
+  }
+
+  /** By bucket, a time before which none of the current keys or hash fields expires. */
+  copyBounds(): Float64Array {
+    return this.#fullSweep.bounds.slice();
   }
 
   /** Initializes the bounds from the store when the replica is opened. */

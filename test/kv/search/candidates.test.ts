@@ -24,7 +24,8 @@ async function indexed(count: number, termsOf: (i: number) => string[], keyBytes
       const view = openView(state, shard);
       const fullScan = vi.spyOn(view, 'rows');
       const ids: number[] = [];
-      for await (const rows of candidateRows(view, clauses, budget))
+      const candidates = await candidateRows(view, clauses, budget);
+      for await (const rows of candidates as Exclude<typeof candidates, string>)
         ids.push(...rows.map(({ key }) => Number(key.slice('doc:'.length))));
       await view.close();
       return { ids: ids.sort((a, b) => a - b), isFullScan: fullScan.mock.calls.length > 0 };

@@ -41,6 +41,7 @@ const satisfies = ({ terms }: IndexedDocument, clause: Clause): boolean =>
 
 /** Visits only the documents that satisfy all clauses, so that a wrong plan loses matches. */
 export class MemoryIndex implements IndexSource {
+  readonly broad = null;
   readonly schema: Schema;
   readonly failures = new Map<ByteKey, string>();
   /** Counts what queries have done. */

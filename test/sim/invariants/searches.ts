@@ -253,7 +253,8 @@ export class Searches implements Invariant {
       if (matches.length === states.length) least++;
       const content = returned.get(key);
       if (content === undefined) {
-        if (rank === null && matches.length === states.length) return `it lacks ${key}`;
+        if (rank === null && limit >= total && matches.length === states.length)
+          return `it lacks ${key}`;
         continue;
       }
       const match = matches.find((document) => !hasContent || document.content === content);

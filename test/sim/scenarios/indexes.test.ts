@@ -5,6 +5,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
 import { fromByteKey } from '../../../src/common/bytes.js';
+import { ShardIndexSource } from '../../../src/kv/search/shard-source.js';
 import { groupId, META_GROUP } from '../../../src/shard/ids.js';
 import { INDEX_TABLES, sealRecord, tableOf } from '../../../src/storage/store/index/encoding.js';
 import type { ShardStore } from '../../../src/storage/store/shard-store.js';
@@ -16,7 +17,15 @@ import { answerOf, infoNumber, isError, Searches } from '../invariants/searches.
 import { requestJob, requestMerge } from '../jobs.js';
 import type { Step } from '../node/step-interceptors.js';
 import { SearchClient } from '../search/client.js';
-import { createCommand, hasTag, type Index, searchAll } from '../search/model.js';
+import {
+  createCommand,
+  EVERYTHING,
+  type Filter,
+  hasTag,
+  type Index,
+  type Search,
+  searchAll,
+} from '../search/model.js';
 import { command } from './client.js';
 import { call, send } from './redis-client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
@@ -67,18 +76,27 @@ async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}
     expect((await call(scenario, node, lines)).filter(isError)).toEqual([]);
   }
 
-  /** Starts a search for a tag. The result waits for the sorted keys, or for an error. */
-  function startSearch(tag: string, node = 1): () => Promise<string[] | string> {
-    const search = searchAll(hasTag(tag));
+  /** The result waits for the reply. */
+  function startQuery(index: string, search: Search, node = 1): () => Promise<Plain> {
     let reply: Plain | undefined;
-    void client.query(scenario.node(node), 'orders', search).then((value) => {
+    void client.query(scenario.node(node), index, search).then((value) => {
       reply = value;
     });
     return async () => {
       await scenario.until('the search has a reply', () => reply !== undefined);
+      return reply!;
+    };
+  }
+
+  /** Starts a search for a tag. The result waits for the sorted keys, or for an error. */
+  function startSearch(tag: string, node = 1): () => Promise<string[] | string> {
+    const search = searchAll(hasTag(tag));
+    const awaitReply = startQuery('orders', search, node);
+    return async () => {
+      const reply = await awaitReply();
       return isError(reply)
         ? reply
-        : answerOf(ORDERS, search, reply!)
+        : answerOf(ORDERS, search, reply)
             .hits.map(({ key }) => key)
             .sort();
     };
@@ -137,6 +155,7 @@ async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}
     awaitReady,
     write,
     search,
+    startQuery,
     startSearch,
     holdSteps,
     holdRowRead,
@@ -448,6 +467,132 @@ it('counts documents exactly while some are pending', async () => {
   expect(infoNumber(info!, 'num_docs')).toBe(2);
   claim.release();
   await audit();
+});
+
+describe('a broad query', () => {
+  const KEYS = Array.from({ length: 600 }, (_, i) => `order:${i}`);
+  const ORDERINGS = [[], ['SORTBY', 'n'], ['SORTBY', 'n', 'DESC']];
+  /** A third of the orders are red. Many share a number, and some have none. */
+  const fieldsOf = (i: number): string =>
+    `tags ${i % 3 === 0 ? 'red,gray' : 'gray'}${i % 11 === 0 ? '' : ` n ${((i * 37) % 200) - 100}`}`;
+
+  async function openWithOrders() {
+    const context = await open({ indexLimits: { alwaysTestedCandidates: 0 } });
+    await context.write(KEYS.map((key, i) => `HSET ${key} ${fieldsOf(i)}`));
+    await context.create();
+    const counts = vi.spyOn(ShardIndexSource.prototype, 'countOrVisit');
+    const pages = vi.spyOn(ShardIndexSource.prototype, 'scanPage');
+    onTestFinished(() => void vi.restoreAllMocks());
+
+    async function query(
+      filter: Filter,
+      ordering: readonly string[],
+      limit: number,
+      index = 'orders',
+    ) {
+      const args = [filter.text, ...ordering, 'LIMIT', 0, limit, 'NOCONTENT', 'DIALECT', 2];
+      const search = { ...searchAll(filter), args, limit, hasContent: false };
+      return (await context.startQuery(index, search)()) as Plain[];
+    }
+
+    /** Compares each page with that of an equivalent query that tests every document. Returns the total. */
+    async function compare(filter: Filter, index?: string): Promise<Plain> {
+      counts.mockClear();
+      const [total] = await query(filter, [], 0, index);
+      expect(counts).toHaveBeenCalled();
+      const equivalent = {
+        ...filter,
+        text: `${filter === EVERYTHING ? '' : filter.text} -@tags:{none}`,
+      };
+      for (const ordering of ORDERINGS) {
+        const page = await query(filter, ordering, 3, index);
+        expect(page).toEqual(await query(equivalent, ordering, 3, index));
+        expect(page[0]).toBe(total);
+      }
+      return total!;
+    }
+    const compareBoth = async () => [await compare(EVERYTHING), await compare(hasTag('red'))];
+    const pageOutcomes = () => new Set(pages.mock.settledResults.map(({ value }) => value));
+    return { ...context, query, compare, compareBoth, pageOutcomes };
+  }
+
+  it('counts and pages without testing every match, also after a split and a merge', async () => {
+    const { scenario, compareBoth, pageOutcomes, audit } = await openWithOrders();
+    expect(await compareBoth()).toEqual([600, 200]);
+    await RESHARDINGS.merge(scenario);
+    await scenario.converge();
+    expect(await compareBoth()).toEqual([600, 200]);
+    expect(pageOutcomes()).toEqual(new Set([true]));
+    requestJob(scenario.cluster, { kind: 'split', args: { shard: 1, at: 100, into: 2 } });
+    await awaitShards(scenario, 2);
+    scenario.cluster.placements.children++;
+    await scenario.converge();
+    expect(await compareBoth()).toEqual([600, 200]);
+    await audit();
+  });
+
+  it('breaks a tie by key, even if it spans many pages of postings', async () => {
+    const { write, compareBoth, pageOutcomes, audit } = await openWithOrders();
+    await write(KEYS.slice(0, 200).map((key, i) => `HSET ${key} n ${i < 100 ? -500 : 500}`));
+    await audit();
+    await compareBoth();
+    expect(pageOutcomes()).toContain(true);
+    await audit();
+  });
+
+  it('counts and pages the pending keys as they are now', async () => {
+    const { write, compareBoth, holdRowRead, audit } = await openWithOrders();
+    await write([`HSET ${KEYS[1]} bad unknown`]);
+    await audit();
+    const claim = holdRowRead();
+    await write([`DEL ${KEYS.slice(0, 12).join(' ')}`]);
+    await claim.reached();
+    await write(['HSET order:! tags red n -500', `HSET ${KEYS[13]} tags red n 500`]);
+    await write([`HSET ${KEYS[15]} bad unknown`]);
+    expect(await compareBoth()).toEqual([588, 197]);
+    claim.release();
+    await audit();
+  });
+
+  it('counts neither a key nor a field that has expired and is not purged yet', async () => {
+    const { scenario, write, query, compareBoth, audit } = await openWithOrders();
+    for (const [expire, filter, total] of [
+      [`PEXPIRE ${KEYS[0]} 500`, EVERYTHING, 599],
+      [`PEXPIRE ${KEYS[3]} 500`, hasTag('red'), 198],
+      [`HPEXPIRE ${KEYS[6]} 500 FIELDS 1 tags`, hasTag('red'), 197],
+    ] as const) {
+      await write([expire]);
+      await scenario.advance(501);
+      expect(await query(filter, [], 0)).toEqual([total]);
+    }
+    expect(await compareBoth()).toEqual([598, 197]);
+    await audit();
+  });
+
+  it('tests every match after all if the order of the index does not lead to them', async () => {
+    const { write, compare, pageOutcomes, audit } = await openWithOrders();
+    const late = KEYS.slice(0, 200).map((key) => `order:~${key}`);
+    await write(late.map((key, i) => `HSET ${key} tags blue n ${1000 + i}`));
+    await write(late.map((key) => `HSET ${key}~ tags green`));
+    await audit();
+    expect([await compare(hasTag('blue')), await compare(hasTag('green'))]).toEqual([200, 200]);
+    expect(pageOutcomes()).toEqual(new Set([true, false]));
+    await audit();
+  });
+
+  it('sorts an array by its first number, and returns its document once', async () => {
+    const { write, awaitReady, compare, pageOutcomes, audit } = await openWithOrders();
+    await write(KEYS.map((_, i) => `JSON.SET cart:${i} $ {"n":[${i},${i + 1},${i - 1}]}`));
+    await write([
+      createCommand('carts', { on: 'JSON', prefixes: ['cart:'] })
+        .join(' ')
+        .replace('$.n', '$.n[*]'),
+    ]);
+    await awaitReady();
+    await compare(EVERYTHING, 'carts');
+    expect(pageOutcomes()).toEqual(new Set([true]));
+    await audit();
+  });
 });
 
 it('reports a backlog as indexing, with a count that is not too low', async () => {

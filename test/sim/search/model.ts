@@ -220,6 +220,11 @@ export function randomSearch(rng: Rng): Search {
       const rank = ({ vector }: Document) => (vector![0]! - x) ** 2 + (vector![1]! - y) ** 2;
       return { ...all, args, k, rank };
     }
+    case 4: {
+      // A query of this kind need not test every match.
+      const [broad, limit] = [rng.pick([EVERYTHING, hasTag(rng.pick(TAGS))]), rng.below(2)];
+      return { ...searchAll(broad), args: [broad.text, 'LIMIT', 0, limit], limit };
+    }
     default:
       return all;
   }

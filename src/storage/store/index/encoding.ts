@@ -200,6 +200,8 @@ export interface Progress {
   /** Rows without and with a failure. */
   readonly documents: number;
   readonly failures: number;
+  /** Rows for which `isExpiring` holds. */
+  readonly expiring: number;
   /** The sum of `Analysis.length`. */
   readonly length: number;
   readonly postings: number;
@@ -219,6 +221,7 @@ export const NEW_PROGRESS: Progress = {
   end: null,
   documents: 0,
   failures: 0,
+  expiring: 0,
   length: 0,
   postings: 0,
   bytes: 0,
@@ -235,6 +238,7 @@ const PROGRESS = struct<Progress>({
   end: nullable(text),
   documents: uint(),
   failures: uint(),
+  expiring: uint(),
   length: uint(),
   postings: uint(),
   bytes: uint(),
@@ -264,6 +268,9 @@ export interface Row extends Analysis, DocumentKey {
   /** If set, the row has no terms and no data. */
   readonly failure: string | null;
 }
+
+export const isExpiring = ({ expiresAt, fieldsExpireAt }: Row): boolean =>
+  expiresAt !== null || fieldsExpireAt !== null;
 
 const NO_ANALYSIS: Analysis = { terms: [], data: EMPTY_BYTES, length: 0 };
 /** Each posting repeats the key, so a long key with many terms would take gigabytes. */

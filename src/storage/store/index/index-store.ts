@@ -18,7 +18,7 @@ import type { BucketRange, Descriptor, Span } from '../../../shard/descriptor.js
 import type { StoragePrefix } from '../../../shard/ids.js';
 import type { ShardState } from '../types.js';
 import { prefixRecords, type SegmentKeys } from './encoding.js';
-import { IndexView, type Part } from './index-view.js';
+import { IndexView, type Part, type ViewKind } from './index-view.js';
 import { Indexer, type IndexerContext } from './indexer.js';
 import { PendingRowCache } from './pending-row-cache.js';
 import { listSegments, readSegment, type Segment } from './segment.js';
@@ -151,11 +151,16 @@ export class IndexStore {
   }
 
   /** Returns null unless `isReady`. The caller must close the view. */
-  openView(state: ShardState, id: IndexId, buckets: BucketRange): IndexView | null {
+  openView(
+    state: ShardState,
+    id: IndexId,
+    buckets: BucketRange,
+    kind: ViewKind = 'ordinary',
+  ): IndexView | null {
     const shard = this.#context.replicas.shards.get(state.descriptor.shard);
     const parts = this.#readyParts(state, id, buckets);
     if (shard === undefined || parts === null) return null;
-    return new IndexView(shard, buckets, parts, this.limits.viewReplacedKeys, (segment, bucket) =>
+    return new IndexView(shard, buckets, parts, kind, this.limits, (segment, bucket) =>
       this.repair(segment, bucket),
     );
   }

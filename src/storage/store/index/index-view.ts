@@ -12,6 +12,7 @@
  * the checksum of the right version.
  */
 
+import { assert } from '../../../common/assert.js';
 import { partitionPoint } from '../../../common/binary-search.js';
 import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
@@ -28,6 +29,7 @@ import type {
 import { reportCorruption, type ShardAccess } from '../context.js';
 import { dataKey, INDEX_RANGE } from '../encoding/keys.js';
 import { crcOfStored, dataKeyLength, decodeKeyMeta } from '../encoding/records.js';
+import type { ExpiryIndex } from '../expiry-index.js';
 import type { CachedKey } from '../overlay/cached-records.js';
 import type { PageView, UnflushedPages } from '../pages/page-store.js';
 import type { KeyMeta, KeyRef } from '../types.js';
@@ -43,7 +45,7 @@ import {
   type Row,
 } from './encoding.js';
 import type { ReplacedRow, Segment } from './segment.js';
-import type { IndexDefinition, StoredDocument, TermRange } from './types.js';
+import type { IndexDefinition, IndexLimits, StoredDocument, TermRange } from './types.js';
 
 export interface PendingKey extends DocumentKey {
   /** Null if the key does not exist. Undefined if only its record in the view can tell. */
@@ -64,6 +66,15 @@ export interface Part {
   readonly generation: number;
 }
 
+/** A `broad` view costs more to open. It adds `hasOnlyLiveRows`, and postings in descending order. */
+export type ViewKind = 'ordinary' | 'broad';
+
+interface PostingPage {
+  readonly postings: Posting[];
+  /** How many more were read, which belong to pending keys or to other shards. */
+  readonly skipped: number;
+}
+
 type OnDamage = (segment: Segment, bucket: number) => void;
 
 /** Up to this many keys are read on the event loop if they are cached, which saves a thread-pool call. */
@@ -78,9 +89,13 @@ const MAX_REPLACED_BYTES = 8 * 1024 * 1024;
 /** The most that one batch of rows may hold. */
 const ROW_BATCH_BYTES = 2 * 1024 * 1024;
 
+const nextPageRecords = (count: number): number => Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS);
+
 export class IndexView {
   readonly pending = new NameMap<PendingKey>();
   readonly buckets: BucketRange;
+  readonly kind: ViewKind;
+  readonly limits: IndexLimits;
   /** The totals of the stored rows, by bucket. */
   readonly progress: readonly Progress[];
   readonly #onDamage: OnDamage;
@@ -91,25 +106,30 @@ export class IndexView {
   readonly #parts: readonly Part[];
   readonly #snapshot: StoreSnapshot;
   readonly #keysOnly: StoreIterator;
+  /** Null unless the view is broad. A reverse iterator cannot be added to a view later (ADR 19). */
+  readonly #descendingKeys: StoreIterator | null = null;
+  /** By bucket, a time before which no key or hash field expires. Null unless the view is broad. */
+  readonly #expiryBounds: Float64Array | null = null;
   readonly #unflushedPages: UnflushedPages;
   /** FLUSHDB's watermark of each bucket, or null if there is none. */
   readonly #clearedUpTo: Float64Array | null = null;
   /** The view's rows of the keys that the indexer has begun to change. Null if the key had none. */
   readonly #replaced = new NameMap<Row | null | 'in-view'>();
   #replacedBytes = 0;
-  readonly #maxReplacedKeys: number;
   #hasStoppedTracking = false;
 
   /** Must be called between two log entries, with parts that are ready, in bucket order. */
   constructor(
-    shard: ShardAccess,
+    shard: ShardAccess & { readonly expiryIndex: ExpiryIndex },
     buckets: BucketRange,
     parts: readonly Part[],
-    maxReplacedKeys: number,
+    kind: ViewKind,
+    limits: IndexLimits,
     onDamage: OnDamage,
   ) {
     const { store, pages, overlay } = shard.context;
-    this.#maxReplacedKeys = maxReplacedKeys;
+    this.kind = kind;
+    this.limits = limits;
     this.#onDamage = onDamage;
     this.#latest = new ReadBatcher(store);
     this.#shard = shard;
@@ -133,11 +153,12 @@ export class IndexView {
         shard.counters.clearedUpTo(bucket, 0),
       );
     this.#snapshot = store.snapshot();
-    this.#keysOnly = this.#snapshot.iterate({
-      ...INDEX_RANGE,
-      keysOnly: true,
-      readAheadBytes: READ_AHEAD_BYTES,
-    });
+    const allKeys = { ...INDEX_RANGE, keysOnly: true, readAheadBytes: READ_AHEAD_BYTES };
+    this.#keysOnly = this.#snapshot.iterate(allKeys);
+    if (kind === 'broad') {
+      this.#descendingKeys = this.#snapshot.iterate({ ...allKeys, reverse: true });
+      this.#expiryBounds = shard.expiryIndex.copyBounds();
+    }
     for (const { segment } of parts) {
       this.#track(segment.replacing);
       this.#replacedBytes = 0;
@@ -146,7 +167,7 @@ export class IndexView {
   }
 
   readonly #onReplacing = (rows: readonly ReplacedRow[]): void => {
-    if (this.#replaced.size < this.#maxReplacedKeys) this.#track(rows);
+    if (this.#replaced.size < this.limits.viewReplacedKeys) this.#track(rows);
     else this.#hasStoppedTracking = true;
   };
 
@@ -209,13 +230,28 @@ export class IndexView {
     return this.#clearedUpTo?.some((revision) => revision >= 0) ?? false;
   }
 
+  progressOf(bucket: number): Progress {
+    return this.progress[bucket - this.buckets.first] as Progress;
+  }
+
+  /**
+   * If true, none of the bucket's rows is cleared, or has anything that expires up to `time`. This says
+   * nothing about the rows of pending keys.
+   */
+  hasOnlyLiveRows(bucket: number, time: number): boolean {
+    if ((this.#clearedUpTo?.[bucket] ?? -1) >= 0) return false;
+    // The bound alone would be enough. But keys outside the index lower it too, such as those of a cache,
+    // and only a leader raises it again. `expiring` spares an index without expiries from both.
+    return this.progressOf(bucket).expiring === 0 || (this.#expiryBounds?.[bucket] ?? 0) > time;
+  }
+
   /** About how many rows the index has. */
   get estimatedRows(): number {
     return this.progress.reduce((rows, { documents }) => rows + documents, 0);
   }
 
-  /** How many rows to pass to `readRows` at once. */
-  get rowsPerBatch(): number {
+  /** How many rows to read at once. */
+  get #rowsPerBatch(): number {
     const counts = this.#parts.map(({ segment, range }) =>
       segment.rowsThatFit(ROW_BATCH_BYTES, range),
     );
@@ -223,25 +259,50 @@ export class IndexView {
   }
 
   /** Yields the postings in the ranges, except for those of pending keys. A page may be empty. */
-  async *postings(ranges: readonly TermRange[]): AsyncGenerator<Posting[], void> {
-    for (const { segment, range: buckets } of this.#parts) {
+  async *postings(
+    ranges: readonly TermRange[],
+    within?: BucketRange,
+  ): AsyncGenerator<Posting[], void> {
+    for (const { segment, range: buckets } of this.#partsWithin(within)) {
       for (const terms of ranges) {
-        for await (const page of this.#postingKeys(segment.keys.postings(terms, buckets))) {
-          const postings: Posting[] = [];
-          for (const storeKey of page) {
-            const posting = new Posting(storeKey);
-            if (contains(buckets, posting.bucket) && !this.pending.has(posting.key))
-              postings.push(posting);
-          }
-          yield postings;
-        }
+        for await (const page of this.#postingKeys(segment.keys.postings(terms, buckets)))
+          yield this.#toPostings(page, buckets);
       }
     }
   }
 
-  /** Yields the rows of all keys that are not pending, in bucket order. A page may be empty. */
-  async *rows(): AsyncGenerator<Row[], void> {
-    for (const { segment, range } of this.#parts) {
+  /**
+   * Like `postings`, but returns runs that are each sorted by term. A shard that was merged from two has
+   * two runs. Read one run after the other.
+   *
+   * @param isDescending - Needs a broad view.
+   */
+  *sortedPostings(terms: TermRange, isDescending: boolean): Generator<AsyncGenerator<PostingPage>> {
+    for (const part of this.#parts) yield this.#sortedRun(part, terms, isDescending);
+  }
+
+  async *#sortedRun({ segment, range: buckets }: Part, terms: TermRange, isDescending: boolean) {
+    const range = segment.keys.postings(terms, buckets);
+    const pages = isDescending ? this.#descendingPostingKeys(range) : this.#postingKeys(range);
+    for await (const page of pages) {
+      const postings = this.#toPostings(page, buckets);
+      yield { postings, skipped: page.length - postings.length };
+    }
+  }
+
+  #toPostings(storeKeys: readonly Uint8Array[], buckets: BucketRange): Posting[] {
+    const postings: Posting[] = [];
+    for (const storeKey of storeKeys) {
+      const posting = new Posting(storeKey);
+      if (contains(buckets, posting.bucket) && !this.pending.has(posting.key))
+        postings.push(posting);
+    }
+    return postings;
+  }
+
+  /** Yields the rows of the keys that are not pending, by bucket and key. A page may be empty. */
+  async *rows(within?: BucketRange): AsyncGenerator<Row[], void> {
+    for (const { segment, range } of this.#partsWithin(within)) {
       for await (const page of this.#pages(segment.keys.buckets('rows', range))) {
         const rows: Row[] = [];
         for (const [storeKey, stored] of page) {
@@ -255,19 +316,23 @@ export class IndexView {
   }
 
   /**
-   * Reads the rows of keys that are not pending.
+   * Yields the rows of keys that are not pending, in the same order and in batches.
    *
    * @throws `INDEX_CHANGED` if one is missing or damaged, which starts a repair.
    */
-  async readRows(keys: readonly DocumentKey[]): Promise<Row[]> {
-    const rows = await this.#findRows(keys);
-    return rows.map((row, i) => row ?? this.#failDamaged((keys[i] as DocumentKey).bucket));
+  async *rowsOf(keys: readonly DocumentKey[]): AsyncGenerator<Row[], void> {
+    const count = this.#rowsPerBatch;
+    for (let start = 0; start < keys.length; start += count) {
+      const batch = keys.slice(start, start + count);
+      const rows = await this.#findRows(batch);
+      yield rows.map((row, i) => row ?? this.#failDamaged((batch[i] as DocumentKey).bucket));
+    }
   }
 
   /** Yields the rows that pending keys still have. */
   async *outdatedRows(): AsyncGenerator<Row[], void> {
     const pending = [...this.pending.values()];
-    const count = this.rowsPerBatch;
+    const count = this.#rowsPerBatch;
     for (let start = 0; start < pending.length; start += count)
       yield (await this.#findRows(pending.slice(start, start + count))).filter(
         (row) => row !== null,
@@ -355,6 +420,7 @@ export class IndexView {
   async close(): Promise<void> {
     for (const { segment } of this.#parts) segment.readers.delete(this.#onReplacing);
     await this.#keysOnly.close();
+    await this.#descendingKeys?.close();
     await this.#snapshot.close();
   }
 
@@ -369,6 +435,15 @@ export class IndexView {
     return toDocument(this.#storagePrefix(document.bucket), document, meta, stored, view);
   }
 
+  #partsWithin(buckets: BucketRange | undefined): readonly Part[] {
+    if (buckets === undefined) return this.#parts;
+    return this.#parts.flatMap((part) => {
+      const first = Math.max(part.range.first, buckets.first);
+      const last = Math.min(part.range.last, buckets.last);
+      return first <= last ? { ...part, range: { first, last } } : [];
+    });
+  }
+
   #segment(bucket: number): Segment {
     const part = this.#parts.find(({ range }) => bucket <= range.last) ?? this.#parts.at(-1);
     return (part as Part).segment;
@@ -381,11 +456,7 @@ export class IndexView {
   async *#pages(range: StoreRange): AsyncGenerator<StorePage, void> {
     const iterator = this.#snapshot.iterate({ ...range, readAheadBytes: READ_AHEAD_BYTES });
     try {
-      for (
-        let count = FIRST_PAGE_RECORDS;
-        ;
-        count = Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS)
-      ) {
+      for (let count = FIRST_PAGE_RECORDS; ; count = nextPageRecords(count)) {
         const page = await iterator.next(count);
         if (page.length === 0) return;
         yield page;
@@ -401,11 +472,7 @@ export class IndexView {
    */
   async *#postingKeys({ gte, lt }: StoreRange): AsyncGenerator<Uint8Array[], void> {
     let from = gte;
-    for (
-      let count = FIRST_PAGE_RECORDS;
-      ;
-      count = Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS)
-    ) {
+    for (let count = FIRST_PAGE_RECORDS; ; count = nextPageRecords(count)) {
       this.#keysOnly.seek(from);
       const keys = (await this.#keysOnly.next(count)).map(([storeKey]) => storeKey);
       const inRange = partitionPoint(
@@ -415,6 +482,19 @@ export class IndexView {
       if (inRange > 0) yield keys.slice(0, inRange);
       if (inRange < keys.length || keys.length === 0) return;
       from = keyAfter(keys.at(-1) as Uint8Array);
+    }
+  }
+
+  async *#descendingPostingKeys({ gte, lt }: StoreRange): AsyncGenerator<Uint8Array[], void> {
+    const iterator = this.#descendingKeys;
+    assert(iterator !== null, 'only a broad view reads in descending order');
+    // `lt` is no posting's key, so the first key is below it.
+    iterator.seek(lt);
+    for (let count = FIRST_PAGE_RECORDS; ; count = nextPageRecords(count)) {
+      const keys = (await iterator.next(count)).map(([storeKey]) => storeKey);
+      const inRange = keys.filter((storeKey) => Buffer.compare(storeKey, gte) >= 0);
+      if (inRange.length > 0) yield inRange;
+      if (inRange.length < keys.length || keys.length === 0) return;
     }
   }
 

@@ -5,7 +5,14 @@ import { digestMinus, digestPlus } from '../../../common/integers.js';
 import type { Steps } from '../../../common/steps.js';
 import type { BatchBuilder } from '../../engine/ordered-store.js';
 import { crcOfStored } from '../encoding/records.js';
-import { type DocumentKey, encodeRow, type Progress, type Row, sealRecord } from './encoding.js';
+import {
+  type DocumentKey,
+  encodeRow,
+  isExpiring,
+  type Progress,
+  type Row,
+  sealRecord,
+} from './encoding.js';
 import { type OldRow, putProgress, type ReplacedRow, type Segment } from './segment.js';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -13,7 +20,7 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 const RECORDS_PER_STEP = 128;
 /** Of a failed document's key and the reason, the progress record keeps this much. */
 const MAX_FAILURE_BYTES = 256;
-const TOTALS = ['documents', 'failures', 'length', 'postings', 'bytes'] as const;
+const TOTALS = ['documents', 'failures', 'expiring', 'length', 'postings', 'bytes'] as const;
 const NO_TERMS: readonly ByteKey[] = [];
 
 export class RowBatch {
@@ -123,6 +130,7 @@ export class RowBatch {
 function count(progress: Mutable<Progress>, row: Row, bytes: number, sign: 1 | -1): void {
   if (row.failure === null) progress.documents += sign;
   else progress.failures += sign;
+  if (isExpiring(row)) progress.expiring += sign;
   progress.length += sign * row.length;
   progress.bytes += sign * bytes;
 }

@@ -29,6 +29,7 @@ import {
   decodeDocumentKey,
   decodeRow,
   hasReached,
+  isExpiring,
   openRecord,
   Posting,
   type Progress,
@@ -138,11 +139,13 @@ class SegmentScrub {
     if (marked.size > MAX_MARKERS) return !hasBadRecord;
 
     let rowCount = 0;
+    let expiring = 0;
     let rowSum = 0;
     let postingSum = 0;
     await this.#forEach(keys.buckets('rows', only), function* (storeKey, stored) {
       const row = decodeRow(storeKey, stored);
       rowCount++;
+      if (row !== null && isExpiring(row)) expiring++;
       if (row === null) hasBadRecord = true;
       else if (hasReached(progress, row.key) && !marked.has(row.key))
         rowSum = digestPlus(rowSum, row.crc);
@@ -163,7 +166,8 @@ class SegmentScrub {
           keySum = digestPlus(keySum, meta.crc);
       });
     }
-    const hasAllRows = rowCount === progress.documents + progress.failures;
+    const hasAllRows =
+      rowCount === progress.documents + progress.failures && expiring === progress.expiring;
     return !hasBadRecord && hasAllRows && keySum === rowSum && postingSum === progress.postingSum;
   }
 

@@ -57,7 +57,7 @@ export type Analyzer = (
   document: StoredDocument,
 ) => Promise<Steps<Analysis | AnalysisFailure>>;
 
-/** The sizes at which the indexer changes its behavior. Tests lower them. */
+/** The sizes at which the indexer and queries change their behavior. Tests lower them. */
 export interface IndexLimits {
   /** The most documents that one batch indexes, and a quarter of the records that one deletes. */
   readonly stepDocuments: number;
@@ -69,6 +69,8 @@ export interface IndexLimits {
   readonly delayQueriesBytes: number;
   /** How many replaced rows a view tracks. Beyond that, it reads all rows from its snapshot, more slowly. */
   readonly viewReplacedKeys: number;
+  /** Up to this many candidates, a query tests them all, even if it could count them instead. */
+  readonly alwaysTestedCandidates: number;
 }
 
 const MIB = 1024 * 1024;
@@ -79,4 +81,5 @@ export const DEFAULT_INDEX_LIMITS: IndexLimits = {
   delayWritesBytes: 12 * MIB,
   delayQueriesBytes: 48 * MIB,
   viewReplacedKeys: 65_536,
+  alwaysTestedCandidates: 1024,
 };

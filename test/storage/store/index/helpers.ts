@@ -6,7 +6,11 @@ import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.
 import { readPages } from '../../../../src/storage/engine/ordered-store.js';
 import { INDEX_RANGE } from '../../../../src/storage/store/encoding/keys.js';
 import { DocumentTree } from '../../../../src/storage/store/index/documents.js';
-import { tableOf } from '../../../../src/storage/store/index/encoding.js';
+import {
+  type DocumentKey,
+  type Row,
+  tableOf,
+} from '../../../../src/storage/store/index/encoding.js';
 import type { IndexView } from '../../../../src/storage/store/index/index-view.js';
 import type {
   Analyzer,
@@ -87,11 +91,17 @@ export function openView(state: NodeState, shard: ShardState, id = INDEX.id): In
   return view as IndexView;
 }
 
+export async function readRows(view: IndexView, keys: readonly DocumentKey[]): Promise<Row[]> {
+  const rows: Row[] = [];
+  for await (const batch of view.rowsOf(keys)) rows.push(...batch);
+  return rows;
+}
+
 /** The keys that have a term, as a query finds them: from the postings, and from the pending documents. */
 export async function findInView(view: IndexView, term: string): Promise<string[]> {
   const keys: string[] = [];
   for await (const postings of view.postings([[term, `${term}\0`]])) {
-    for (const row of await view.readRows(postings)) {
+    for (const row of await readRows(view, postings)) {
       expect(row.terms).toContain(term);
       if (!view.isCleared(row.bucket, row.revision)) keys.push(row.key);
     }

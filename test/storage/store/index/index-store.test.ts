@@ -33,6 +33,7 @@ import {
   openIndexedShard,
   openNode,
   openView,
+  readRows,
   settle,
 } from './helpers.js';
 
@@ -133,7 +134,7 @@ describe('an index', () => {
     await del(shard, 'doc:45');
     await settle(state);
     expect(await findInView(view, 'open')).toEqual(keysUpTo(50));
-    const rows = await view.readRows([refFor('doc:1'), refFor('doc:45')]);
+    const rows = await readRows(view, [refFor('doc:1'), refFor('doc:45')]);
     const documents = await view.readDocuments(rows);
     expect(documents.map((each) => each?.meta.revision)).toEqual(rows.map((row) => row.revision));
     await view.close();
