@@ -7,6 +7,7 @@ import { RkvServer } from '../cold/servers.js';
 import { type CommandArgs, connectPool } from '../resp-client.js';
 import type { Scenario } from '../scenario.js';
 import {
+  BROAD_QUERIES,
   createIndex,
   customerQuery,
   regionQuery,
@@ -86,6 +87,10 @@ export const COLD_SEARCH_SCENARIO: Scenario = {
     ] as const) {
       const ms = await timeMs(() => sendAll(pool, count, (i) => query(i, keys), 1));
       yield { workload, metrics: { ms: ms / count } };
+    }
+    for (const [name, query] of Object.entries(BROAD_QUERIES)) {
+      const ms = await timeMs(() => sendAll(pool, 1, () => query));
+      yield { workload: `cold query, ${name}`, metrics: { ms } };
     }
     assert(
       containers.every((container) => container.oomKills() === 0),

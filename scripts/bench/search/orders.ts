@@ -50,6 +50,17 @@ export const customerQuery = (i: number, count: number): CommandArgs =>
 export const regionQuery = (i: number, count: number): CommandArgs =>
   `FT.SEARCH orders @region:{r${i % (count / ORDERS_PER_REGION)}} SORTBY total DESC`.split(' ');
 
+/** Queries that match a large share of all orders, by the name of their workload. */
+export const BROAD_QUERIES: Readonly<Record<string, CommandArgs>> = {
+  'all documents': ['FT.SEARCH', 'orders', '*'],
+  'all documents, sorted': 'FT.SEARCH orders * SORTBY total DESC'.split(' '),
+  'a quarter by one tag, sorted': 'FT.SEARCH orders @status:{open} SORTBY total DESC'.split(' '),
+  'a quarter by a tag and a range, sorted': [
+    ...['FT.SEARCH', 'orders', '@status:{open} @total:[100 +inf]'],
+    ...'SORTBY total DESC TIMEOUT 60000'.split(' '),
+  ],
+};
+
 /** Sends `count` commands in pipelines, over all connections at once. */
 export async function sendAll(
   pool: readonly RespClient[],

@@ -8,6 +8,7 @@ import { runStreams } from '../cold/clients.js';
 import { type CommandArgs, connectPool, type RespClient } from '../resp-client.js';
 import type { BenchContext, Sample, Scenario } from '../scenario.js';
 import {
+  BROAD_QUERIES,
   createIndex,
   customerQuery,
   order,
@@ -73,7 +74,7 @@ class SearchBench {
     const cases = [
       ['sorted query, 10 matches', 3000, (i: number) => customerQuery(i, count)],
       ['sorted query, 1,000 matches', 300, (i: number) => regionQuery(i, count)],
-      ['sorted query, all documents', 5, () => 'FT.SEARCH orders * SORTBY total'.split(' ')],
+      ...Object.entries(BROAD_QUERIES).map(([name, query]) => [name, 10, () => query] as const),
     ] as const;
     for (const [name, repetitions, command] of cases) {
       const workload = `${name}, ${shards}`;
