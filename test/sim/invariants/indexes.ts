@@ -43,6 +43,8 @@ export class Indexes implements Invariant {
   readonly #history: KeyHistories;
   /** The indexes that have been ready on all replicas at once. */
   readonly #complete = new Set<IndexId>();
+  /** The progress records whose phase is `filling`, as `node:store key`. */
+  readonly #filling = new Set<string>();
 
   constructor(cluster: () => Cluster, history: KeyHistories) {
     this.#cluster = cluster;
@@ -92,14 +94,19 @@ export class Indexes implements Invariant {
   #onBatch(node: SimNode, changes: readonly Change[]): void {
     const { coverage } = this.#cluster();
     for (const [name, value] of changes) {
-      if (value === null || !isIndexKey(name)) continue;
+      if (!isIndexKey(name)) continue;
+      const wasFilling = this.#filling.delete(`${node.id}:${name}`);
+      if (value === null) continue;
       const key = fromByteKey(name);
       if (tableOf(key) === INDEX_TABLES.markers) coverage.hit('index: marker written');
       if (tableOf(key) !== INDEX_TABLES.progress) continue;
       const { phase } = decodeProgress(openRecord(key, value)!);
       coverage.hitKind('index', `bucket ${phase}`);
       const { indexId } = SegmentKeys.of(key);
-      if (phase !== 'filling' || !this.#complete.has(indexId)) continue;
+      if (phase === 'filling') this.#filling.add(`${node.id}:${name}`);
+      // An index can become complete because its slowest replica is removed. That replica may still
+      // write the batch that it was preparing, which continues its first backfill.
+      if (phase !== 'filling' || wasFilling || !this.#complete.has(indexId)) continue;
       const index = this.#catalog.find(({ id }) => id === indexId);
       assertInvariant(this.name, index === undefined || this.#isDamaged, () => {
         return `node ${node.id} fills ${index?.name} again`;
