@@ -38,6 +38,10 @@ interface DropDeps extends Pick<IndexReaderDeps, 'routing' | 'catalog'> {
 const PAGE_KEYS = 1024;
 /** No index has this ID. */
 const NO_INDEX = -1;
+const DROPPED_MEANWHILE = new RkvError(
+  'CONFLICT',
+  'another request has dropped the index meanwhile, so its documents were not deleted',
+);
 const CHECK = bulk('CHECK');
 const IF_REVISION = bulk('IFREV');
 
@@ -91,25 +95,31 @@ class DocumentDeletion {
     this.#routed = { ...routed, requestId: null, read: LINEARIZABLE };
   }
 
-  /** @throws {RkvError} `OUTCOME_UNKNOWN` for any failure after the first deletion. */
+  /**
+   * @throws {RkvError} `CONFLICT` if another request drops the index, which alone can list the documents.
+   *   `OUTCOME_UNKNOWN` for that and any other failure after the first deletion.
+   */
   async run(): Promise<void> {
     const { name, id } = this.#index;
     try {
-      let bucket: number | null = 0;
-      while (bucket !== null && bucket < BUCKETS) bucket = await this.#deletePage(bucket);
+      let bucket = 0;
+      while (bucket < BUCKETS) bucket = await this.#deletePage(bucket);
       const reply = await this.#write(dropRequest(fromByteKey(name), id));
       // Another client may have dropped the index meanwhile.
       if (!isErrorReply(reply) || reply.code !== 'NOT_FOUND') unwrapReply(reply);
     } catch (thrown) {
       if (this.#deletedCount === 0) throw thrown;
       const cause = toRkvError(thrown);
-      const message = `${this.#deletedCount} documents were deleted, and repeating the command deletes the rest: ${cause.message}`;
+      const message =
+        thrown === DROPPED_MEANWHILE
+          ? `${this.#deletedCount} documents were deleted before another request dropped the index, and others may remain`
+          : `${this.#deletedCount} documents were deleted, and repeating the command deletes the rest: ${cause.message}`;
       throw new RkvError('OUTCOME_UNKNOWN', message, { cause });
     }
   }
 
-  /** Returns the bucket to continue with, or null if the index is gone. */
-  async #deletePage(first: number): Promise<number | null> {
+  /** Returns the bucket to continue with. */
+  async #deletePage(first: number): Promise<number> {
     const { routing, catalog, reader } = this.#deps;
     const index = this.#index;
     const last = (routing.firstBuckets().find((start) => start > first) ?? BUCKETS) - 1;
@@ -127,7 +137,7 @@ class DocumentDeletion {
       this.#routed,
     );
     // A replica learns of a drop late, and may meanwhile list the documents of the index's successor.
-    if (!isListed(await catalog.fetch(this.#routed), index)) return null;
+    if (!isListed(await catalog.fetch(this.#routed), index)) throw DROPPED_MEANWHILE;
     if (isRestart(page)) {
       await reader.pause(this.#routed);
       return first;

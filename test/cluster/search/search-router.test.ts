@@ -297,9 +297,22 @@ describe('FT.DROPINDEX with DD', () => {
       elsewhere('FT.DROPINDEX orders', CREATE);
       return ok({ keys: list(), nextBucket: null });
     };
-    expect(await run('FT.DROPINDEX orders DD')).toBe('OK');
+    expect(await run('FT.DROPINDEX orders DD')).toMatch(/^CONFLICT another request has dropped/);
     expect(keyspace.keys()).toHaveLength(3);
     expect(await run('FT._LIST')).toEqual(['orders']);
+  });
+
+  it('does not report success if another request drops the index halfway', async () => {
+    const { run, state, keyspace, elsewhere, list } = withDocuments(3);
+    state.shard = () => {
+      if (list().length === 3) return ok({ keys: list().slice(1), nextBucket: 9 });
+      elsewhere('FT.DROPINDEX orders');
+      return NOT_READY;
+    };
+    expect(await run('FT.DROPINDEX orders DD')).toMatch(
+      /^OUTCOME_UNKNOWN 2 documents were deleted before another request dropped the index/,
+    );
+    expect(keyspace.keys()).toHaveLength(1);
   });
 
   it('keeps the index if it fails halfway, and says so', async () => {
