@@ -132,6 +132,8 @@ it('sets a TTL on every field of a large hash', {
 }, async (test) => {
   const cluster = await start(test, 'tmpfs', 1);
   const fields = await fill((i, value) => ['hset', 'hash', `field:${i}`, value]);
+  // Compactions would otherwise often lift the disk above the reserve again.
+  await writeFile(join(volumes[0]!.dir, 'other'), Buffer.alloc(64 * 1024 * 1024, 1));
   await forAll(fields, (i) => ['hexpire', 'hash', 86_400, 'fields', 1, `field:${i}`]);
   await expectNoExit(cluster);
   const ttls = await Promise.all(

@@ -216,6 +216,8 @@ const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   since: '7.4.0',
   complexity: 'O(log N) per field',
   summary: `Sets each field's ${UNIT_DESCRIPTIONS[unit]}.`,
+  // Setting TTLs is a way to clean up a full disk. Like EXPIRE, it must still fit in the spare space.
+  allowsFullDisk: () => true,
   handler(txn, args) {
     const hash = openHash(txn, args);
     const expiresAt = fieldExpiry(txn, int64Arg(args, 1), unit, name);

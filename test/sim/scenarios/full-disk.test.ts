@@ -270,6 +270,17 @@ it('keeps the log for a follower that restarts, since it has no room for a snaps
   await scenario.execute(rename(), leader);
 });
 
+it.each([
+  ['with spare space', RESERVE_BYTES / 2, 'ran'],
+  ['without spare space', NO_SPARE_BYTES, 'FULL'],
+])('treats the TTL of a field like that of a key, %s', async (_, freeBytes, expected) => {
+  const scenario = await Scenario.open({ options });
+  await scenario.execute(command('hset', 'hash', 'field', 'x'.repeat(5000)));
+  await fillDisks(scenario, undefined, freeBytes);
+  const request = command('hexpire', 'hash', '600', 'fields', '1', 'field');
+  expect(await outcome(scenario, request)).toBe(expected);
+});
+
 it('refuses a new index, but still answers queries and drops indexes', async () => {
   const scenario = await Scenario.open({ options: { ...options, shards: 2 } });
   const create = (name: string) => command('ft.create', name, 'SCHEMA', 'status', 'TAG');
