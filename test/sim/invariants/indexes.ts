@@ -80,7 +80,7 @@ export class Indexes implements Invariant {
     );
   }
 
-  /** Whether every replica has the whole index, and no older state is on its way in a snapshot. */
+  /** Whether every replica has the whole index, and no snapshot with older state is in flight. */
   isReady(id: IndexId): boolean {
     return this.#cluster().nodes.every((node) => {
       if (!node.serving || node.running?.transport?.hasBulkTransfer) return false;
