@@ -220,7 +220,7 @@ spec:
               app.kubernetes.io/component: node
       initContainers:
         - name: zone
-          image: rkv:1.0.0
+          image: rkv:1.1.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -265,7 +265,7 @@ spec:
             - { name: zone, mountPath: /run/rkv }
       containers:
         - name: rkv
-          image: rkv:1.0.0
+          image: rkv:1.1.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

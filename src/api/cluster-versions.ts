@@ -22,14 +22,16 @@
  * of a data directory before its bootstrap.
  */
 export const INITIAL_CLUSTER_VERSION = 13;
-const MAX_CLUSTER_VERSION = 14;
+const MAX_CLUSTER_VERSION = 15;
 /** The range of cluster versions that this build supports. Data directories and peers outside it are refused. */
 export const SUPPORTED_VERSIONS = { min: INITIAL_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
 
-// Version 14, which 1.1.0 introduces.
+// Version 14, which development builds between 1.0.0 and 1.1.0 use.
 
 /**
  * Secondary indexes: the catalog's key, index records in the store and in snapshots, the operations
  * that read an index, and ACL rules that name `@search` or an `FT.*` command.
  */
 export const SEARCH_CLUSTER_VERSION = 14;
+
+// Version 15, which 1.1.0 introduces.

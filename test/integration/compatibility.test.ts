@@ -10,7 +10,6 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { SEARCH_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
 import { connect } from '../../src/client/connect.js';
 import { crc32 } from '../../src/common/checksum.js';
-import { RELEASE } from '../../src/config/release.js';
 import {
   ADMIN,
   type Expected,
@@ -36,6 +35,8 @@ const CANDIDATE_VERSIONS: Record<string, number> = {
   '1.0.0-rc.5': 12,
 };
 const DATA_FORMAT = 10;
+/** The release whose fixture is changed to look like a format that this build does not know. */
+const NEWEST_FIXTURE = '1.0.0';
 
 const sandbox = useSandbox('each');
 
@@ -196,7 +197,7 @@ describe('an unknown format is refused, naming both versions', () => {
   );
 
   it('in a data directory, which is left untouched', async () => {
-    const dir = unpack(RELEASE);
+    const dir = unpack(NEWEST_FIXTURE);
     const { crc, ...identity } = JSON.parse(readFileSync(join(dir, 'node.json'), 'utf8'));
     const known = DATA_FORMAT;
     const expectRefused = async (args: string[], format: number, isIntact = true) => {
@@ -217,7 +218,7 @@ describe('an unknown format is refused, naming both versions', () => {
     const node = await serve(sandbox.path('empty'));
     const client = await connect({ endpoints: [node.grpc], timeoutMs: 60_000, waitForReady: true });
     onTestFinished(() => client.close());
-    const backup = readFileSync(join(FIXTURES, RELEASE, 'backup.rkvb'));
+    const backup = readFileSync(join(FIXTURES, NEWEST_FIXTURE, 'backup.rkvb'));
     const at = 'rkv.backup\n'.length;
     for (const format of [2, 5]) {
       backup[at] = format;
@@ -228,7 +229,7 @@ describe('an unknown format is refused, naming both versions', () => {
     }
     expect(await client.count()).toBe(0);
 
-    const token = Buffer.from(expectedOf(RELEASE).watchToken, 'base64url');
+    const token = Buffer.from(expectedOf(NEWEST_FIXTURE).watchToken, 'base64url');
     const current = token[0]!;
     for (const format of [current - 1, current + 1]) {
       token[0] = format;
