@@ -1,13 +1,13 @@
 import { Flags } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
-import { canPrompt, prompt } from '../../src/cli/prompt.js';
+import { askToConfirm } from '../../src/cli/prompt.js';
 import { rkvHome } from '../../src/launcher/home.js';
 
 export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
   static override summary = 'Delete all stopped local clusters and their data';
   static override description =
-    'Also kills node processes orphaned by a killed supervisor. Asks for confirmation on a ' +
-    'terminal.';
+    'Also kills node processes orphaned by a killed supervisor. Asks for confirmation. ' +
+    'Without a terminal, it needs --force.';
   static override examples = [
     '<%= config.bin %> cluster prune --dry-run',
     '<%= config.bin %> cluster prune --force',
@@ -39,14 +39,13 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
     if (firstError !== null) throw firstError;
   }
 
-  /** Prompts if stdin is a terminal, regardless of the output format. */
-  async #confirm(names: readonly string[]): Promise<boolean> {
-    if (this.flags.force || process.stdin.isTTY !== true) return true;
-    if (!canPrompt())
-      this.usageError(
-        'cannot ask for confirmation because stderr is not a terminal',
-        '--force or --dry-run',
-      );
-    return /^y(es)?$/i.test(await prompt(`Delete ${names.join(', ')}, including all data? [y/N] `));
+  async #confirm(clusters: readonly string[]): Promise<boolean> {
+    if (this.flags.force) return true;
+    const names = clusters.join(', ');
+    const answer = await askToConfirm(`Delete ${names}, including all data? [y/N] `, {
+      consequence: `this would delete all data of ${names}`,
+      flag: '--force',
+    });
+    return /^y(es)?$/i.test(answer);
   }
 }

@@ -1,5 +1,6 @@
 /** Interactive prompts. They are written to stderr, because stdout is reserved for results. */
 import { createInterface } from 'node:readline';
+import { RkvError } from '../common/errors.js';
 
 const EXIT_INTERRUPTED = 130;
 
@@ -31,5 +32,22 @@ export function prompt(question: string, { secret = false } = {}): Promise<strin
       if (secret) process.stderr.write('\n');
       resolve(secret ? input : input.trim());
     });
+  });
+}
+
+/**
+ * Asks the user to confirm a destructive step, and returns the answer. A script cannot be asked,
+ * whatever it pipes in, so it must pass `flag`.
+ *
+ * @param consequence - What the step destroys, for the error message.
+ * @throws {RkvError} `USAGE` if there is no terminal.
+ */
+export async function askToConfirm(
+  question: string,
+  { consequence, flag }: { readonly consequence: string; readonly flag: string },
+): Promise<string> {
+  if (canPrompt()) return prompt(question);
+  throw new RkvError('USAGE', `${consequence}, and there is no terminal to ask on`, {
+    hint: `confirm it with ${flag}`,
   });
 }

@@ -74,6 +74,14 @@ it('prune requires --force if stderr is not a terminal', async () => {
   });
 });
 
+it.each(['n\n', 'y\n', ''])('prune requires --force if stdin is a pipe with %j', async (input) => {
+  Object.assign(press(input), { isTTY: undefined });
+  const result = await runCommand(ClusterPrune, []);
+  expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining('--force') });
+  expect(await runCommand(ClusterPrune, ['--dry-run'])).toMatchObject({ code: 0 });
+  expect(clusterExists()).toBe(true);
+});
+
 it('Ctrl-D declines', async () => {
   press(CTRL_D);
   expect(await runCommand(ClusterPrune, [])).toMatchObject({ code: 0 });

@@ -75,7 +75,7 @@ describe('cluster up', () => {
     const pids = cluster.nodes.map((node) => node.pid ?? expect.fail('no pid'));
     kill(cluster.supervisor?.pid ?? expect.fail('no supervisor'));
     await waitFor('all nodes to end', () => !pids.some(isAlive));
-    expect((await sandbox.rkv(['cluster', 'prune'])).code).toBe(0);
+    expect((await sandbox.rkv(['cluster', 'prune', '--force'])).code).toBe(0);
   });
 
   it('waits for an occupied port on restart, without delaying shutdown', {
