@@ -114,9 +114,9 @@ export default class Bench extends ClientCommand<typeof Bench> {
     );
     const { losses, result, unrecorded, unverified, undeleted } = report;
     if (unrecorded !== null) {
-      this.note(`the history in ${flags.record} is incomplete: ${unrecorded}`);
+      this.warn(`the history in ${flags.record} is incomplete: ${unrecorded}`);
     }
-    if (undeleted !== null) this.note(`could not delete all benchmark keys: ${undeleted}`);
+    if (undeleted !== null) this.warn(`could not delete all benchmark keys: ${undeleted}`);
     if (losses.length > 0) this.setExitCode(8);
     else if (code !== null) this.setExitCode(code);
     else if (result.operations === 0 || (unrecorded ?? unverified) !== null) this.setExitCode(5);

@@ -119,7 +119,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     const { verdict, unrecorded } = result;
     if (verdict !== null) this.setExitCode(VERDICT_EXIT_CODES[verdict.kind]);
     if (unrecorded === null) return;
-    this.note(`the history in ${flags.record} is incomplete: ${unrecorded}`);
+    this.warn(`the history in ${flags.record} is incomplete: ${unrecorded}`);
     if (verdict?.kind !== 'violation') this.setExitCode(5);
   }
 

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand } from '../src/cli/client-command.js';
-import { leaderlessShards, statusTable } from '../src/cli/status-view.js';
+import { leaderlessShards, nodeWarnings, statusTable } from '../src/cli/status-view.js';
 
 /** A command that a remedy quotes, unless it works offline or already says where to connect. */
 const QUOTED_COMMAND = /(?<=`)rkv (?!recover |backup (?:list|verify) |[^`]*--endpoints)[^`]+/g;
@@ -20,7 +20,10 @@ export default class Status extends ClientCommand<typeof Status> {
       ...finding,
       remedy: this.forThisCluster(finding.remedy, QUOTED_COMMAND),
     }));
-    await this.print(status, { table: () => statusTable({ ...status, findings }, this.flags) });
+    await this.print(status, {
+      table: () => statusTable({ ...status, findings }, this.flags),
+      warnings: nodeWarnings(status.nodes),
+    });
     if (leaderlessShards(status).length > 0) this.setExitCode(5);
   }
 }

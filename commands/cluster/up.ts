@@ -50,7 +50,8 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
     const result = await clusterUp(this.flags, showProgress);
     // A stalled stdout reader must not prevent the process from exiting.
     void result.exited?.then((code) => setTimeout(() => process.exit(code), FLUSH_TIMEOUT_MS));
-    for (const note of result.notes) this.note(note);
+    if (result.wasRunning) this.note(`cluster '${result.view.name}' is already running`);
+    for (const warning of result.warnings) this.warn(warning);
     await this.warnIfDiskLow(result.view);
     await this.printView(result.view);
     const http = result.view.nodes.find(({ state }) => state === 'up')?.addresses.http;

@@ -30,8 +30,8 @@ export default class CommandList extends ClientCommand<typeof CommandList> {
   async run(): Promise<void> {
     const list = await this.withClient((client) => client.admin.longCommands());
     await this.print(list, { table: () => table(COLUMNS, list.commands.map(row)) });
-    if (list.omitted > 0) this.note(`queued commands that are not listed: ${list.omitted}`);
+    if (list.omitted > 0) this.warn(`queued commands that are not listed: ${list.omitted}`);
     for (const node of list.unreachable)
-      this.note(`node ${node} did not respond, so its commands are not listed`);
+      this.warn(`node ${node} did not respond, so its commands are not listed`);
   }
 }

@@ -7,11 +7,13 @@ export default class NodeList extends ClientCommand<typeof NodeList> {
 
   async run(): Promise<void> {
     const { nodes } = await this.withClient((client) => client.admin.status());
+    const lowDisk = lowDiskWarning(nodes);
+    const warnings = lowDisk === null ? [] : [lowDisk];
     await this.print(
       { nodes },
       {
-        table: () =>
-          [nodesTable(nodes, { wide: true }), lowDiskWarning(nodes) ?? []].flat().join('\n'),
+        table: () => [nodesTable(nodes, { wide: true }), ...warnings].join('\n'),
+        warnings,
       },
     );
   }

@@ -22,7 +22,7 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
     const { node } = this.args;
     if (this.flags['no-wait']) {
       await this.runJob({ kind: 'drain', node }, () => '');
-      this.note(`node ${node} is still a member; when the job is done: rkv node remove ${node}`);
+      this.warn(`node ${node} is still a member; when the job is done: rkv node remove ${node}`);
       return;
     }
     const { status, notFound } = await this.withClient((client) => this.#remove(client, node));

@@ -36,7 +36,7 @@ export default class NodeReplace extends JobCommand<typeof NodeReplace> {
     const peerAddresses = nodes.flatMap(({ id, addresses }) =>
       id === node || addresses.peer === null ? [] : [addresses.peer],
     );
-    this.note(
+    this.warn(
       `start node ${node} on an empty data directory: ` +
         `rkv serve --node-id ${node} --join ${peerAddresses.join(',')} …`,
     );

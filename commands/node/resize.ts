@@ -44,7 +44,7 @@ export default class NodeResize extends JobCommand<typeof NodeResize> {
       for (const job of started.jobs) await this.waitForJob(client, job, resizeCommand(request));
       return started;
     });
-    for (const note of notes) this.note(note);
+    for (const note of notes) this.warn(note);
     await this.#retry(({ admin }) => releaseSurplusNodes(admin, request));
     const removed = !request.drainOnly;
     const outcome = `${removed ? 'removed' : 'drained'} nodes: ${nodes.join(', ') || 'none'}`;
@@ -55,7 +55,7 @@ export default class NodeResize extends JobCommand<typeof NodeResize> {
   #retry<T>(step: (client: Client) => Promise<T>): Promise<T> {
     const shouldRetry = (error: RkvError, failures: number): boolean => {
       if (!isTransient(error)) return false;
-      if (failures === FAILURES_BEFORE_NOTE) this.note(`waiting: ${error.message}`);
+      if (failures === FAILURES_BEFORE_NOTE) this.warn(`waiting: ${error.message}`, error.code);
       return true;
     };
     return retryFor(this.flags.wait, RETRY_MS, shouldRetry, () => this.withClient(step));

@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
-import { canPrompt, prompt } from '../../src/cli/prompt.js';
+import { askToConfirm } from '../../src/cli/prompt.js';
 
 export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   static override summary = 'Recover a cluster that has lost quorum or cannot apply its log';
@@ -20,7 +20,7 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     const [
       { applyPlan },
       { readPlan },
-      { checkLostNodesUnreachable, inDoubtReport, planTable, warningsReport },
+      { checkLostNodesUnreachable, inDoubtReport, planTable, planWarnings, warningsReport },
     ] = await Promise.all([
       import('../../src/tools/recover/apply.js'),
       import('../../src/tools/recover/plan.js'),
@@ -35,6 +35,7 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     await dropLostNodes(plan);
     const lost = plan.lost.map(({ node }) => node);
     const nodes = plan.survivors.map(({ node }) => node);
+    if (this.structured) for (const warning of planWarnings(plan)) this.warn(warning);
     await this.print(
       { recovered: true, nodes, lost, inDoubt },
       {
@@ -45,13 +46,10 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   }
 
   async #confirm(plan: string, name: string): Promise<void> {
-    if (!canPrompt()) {
-      this.usageError(
-        'recovery permanently discards the data that the plan gives up',
-        'confirm it with --yes',
-      );
-    }
-    const input = await prompt(`${plan}Type the cluster name to continue: `);
+    const input = await askToConfirm(`${plan}Type the cluster name to continue: `, {
+      consequence: 'recovery permanently discards the data that the plan gives up',
+      flag: '--yes',
+    });
     if (input !== name) this.usageError('not confirmed: nothing was changed');
   }
 }

@@ -4,9 +4,16 @@
  * startup time.
  */
 import { Command, Flags, type Interfaces } from '@oclif/core';
-import { RkvError } from '../common/errors.js';
+import { type ErrorCode, RkvError } from '../common/errors.js';
 import { normalizeBooleanFlags } from './argv.js';
-import { OUTPUT_FORMATS, type OutputFormat, render, type Views, writeStdout } from './output.js';
+import {
+  OUTPUT_FORMATS,
+  type OutputFormat,
+  printToStderr,
+  render,
+  type Views,
+  writeStdout,
+} from './output.js';
 import { reportError, wantsJson } from './report-error.js';
 
 export type ParsedFlags<T extends typeof Command> = Interfaces.InferredFlags<
@@ -80,12 +87,32 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
 
   /** Prints a result: `value` for JSON and YAML, one of `views` for the other formats. */
   protected async print(value: unknown, views: Views = {}): Promise<void> {
-    await writeStdout(await render(value, views, this.format, process.stdout.isTTY === true));
+    const { format } = this;
+    const isTerminal = process.stdout.isTTY === true;
+    await writeStdout(await render(value, views, format, isTerminal));
+    const isTable = format === 'table' || (format === undefined && isTerminal);
+    if (!isTable) for (const warning of views.warnings ?? []) this.warn(warning);
   }
 
-  /** Prints an informational message to stderr, unless the output is machine-readable. */
+  /**
+   * Prints progress, or a remark on what the result already says, to stderr. JSON and YAML output
+   * omit it, so use `warn` for anything that a user must not miss.
+   */
   protected note(message: string): void {
-    if (!this.structured) process.stderr.write(`${message}\n`);
+    if (!this.structured) printToStderr(message);
+  }
+
+  /**
+   * Prints a warning to stderr, in every output format. With JSON or YAML it is one line of JSON,
+   * like an error.
+   *
+   * @param code - The code of the error that caused the warning, if any.
+   */
+  override warn(message: string, code: ErrorCode | null = null): string {
+    printToStderr(
+      this.structured ? JSON.stringify({ warning: { code, message } }) : `warning: ${message}`,
+    );
+    return message;
   }
 
   /** Throws a `USAGE` error (exit code 2). */

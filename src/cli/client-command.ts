@@ -6,7 +6,7 @@ import { Args, type Command, Flags, type Interfaces } from '@oclif/core';
 import { readPem } from '../api/tls.js';
 import type { Client } from '../client/client.js';
 import type { ConnectOptions, TlsOptions } from '../client/types.js';
-import { RkvError } from '../common/errors.js';
+import { type ErrorCode, RkvError } from '../common/errors.js';
 import { readPasswordFile } from '../config/password-file.js';
 import { parseDurationFlag } from '../config/units.js';
 import {
@@ -167,6 +167,10 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
     super.note(this.forThisCluster(message));
   }
 
+  override warn(message: string, code?: ErrorCode | null): string {
+    return super.warn(this.forThisCluster(message), code);
+  }
+
   protected override catch(error: Error): Promise<void> {
     if (!(error instanceof RkvError) || error.details.hint === undefined) return super.catch(error);
     const hint = this.forThisCluster(error.details.hint);
@@ -182,11 +186,7 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
   protected readonly outlastsOutages: boolean = false;
 
   #warnOfOutage({ code, message }: RkvError): void {
-    if (!this.outlastsOutages) return;
-    const line = this.structured
-      ? JSON.stringify({ warning: { code, message } })
-      : `Warning: ${message}`;
-    process.stderr.write(`${line}\n`);
+    if (this.outlastsOutages) this.warn(message, code);
   }
 
   /** Override to pass additional options to `connect`. */

@@ -71,7 +71,6 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
 
   /** A cluster with nearly full disks still starts, so that data can be deleted. Warn the user. */
   protected async warnIfDiskLow({ nodes, ...files }: ClusterView): Promise<void> {
-    if (this.structured) return;
     const endpoints = nodes.flatMap(({ state, addresses: { grpc } }) =>
       state === 'up' && grpc !== null ? [grpc] : [],
     );
@@ -80,7 +79,7 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
       const status = await fetchStatus({ endpoints, ...security, timeoutMs: STATUS_TIMEOUT_MS });
       const warning = lowDiskWarning(status.nodes);
       if (warning !== null)
-        this.note(`${warning}; writes that add data are rejected until space is freed`);
+        this.warn(`${warning}; writes that add data are rejected until space is freed`);
     } catch {
       // Best effort: the cluster has just passed its readiness check.
     }

@@ -22,7 +22,8 @@ export interface UpFlags extends Omit<SpecFlags, 'basePort' | 'dataDir'> {
 
 export interface UpOutcome {
   readonly view: ClusterView;
-  readonly notes: readonly string[];
+  readonly wasRunning: boolean;
+  readonly warnings: readonly string[];
   /** A suggested next command. */
   readonly hint: string | null;
   /** Resolves with the exit code when a foreground cluster stops. Null for a background cluster. */
@@ -51,21 +52,20 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
     });
   const result = showProgress ? await withProgress(spec.name, start) : await start(() => undefined);
   const { view } = result;
-  if (result.kind === 'was-running') {
-    const notes = [`cluster '${spec.name}' is already running`, ...failureNotes(view)];
-    return { view, notes, hint: null, exited: null };
-  }
-  const notes = [...spec.notes, ...failureNotes(view)];
+  if (result.kind === 'was-running')
+    return { view, wasRunning: true, warnings: failureNotes(view), hint: null, exited: null };
+  const warnings = [...spec.notes, ...failureNotes(view)];
   if (rkvHome() === fallbackHome()) {
-    notes.push(
+    warnings.push(
       `no writable home directory: using the temporary directory ${fallbackHome()}; set RKV_HOME to keep the data`,
     );
   }
   const example = exampleCommand(spec.name);
-  if (result.kind === 'detached') return { view, notes, hint: `try: ${example}`, exited: null };
+  const started = { view, wasRunning: false, warnings };
+  if (result.kind === 'detached') return { ...started, hint: `try: ${example}`, exited: null };
   setShutdownHook(result.stop);
   const hint = `try in another terminal: ${example}; Ctrl-C stops the cluster`;
-  return { view, notes, hint, exited: result.ended };
+  return { ...started, hint, exited: result.ended };
 }
 
 /** Returns a warning for each node that failed to start in an otherwise available cluster. */

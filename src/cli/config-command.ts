@@ -23,8 +23,8 @@ export abstract class ConfigCommand<T extends typeof Command> extends ClientComm
     const rows = list.settings.map((row) => [row.name, row.value, row.source, row.nodes.join()]);
     await this.print(list, { table: () => table(['NAME', 'VALUE', 'SOURCE', 'NODES'], rows) });
     for (const { node, name, reason } of list.ignored)
-      this.note(`node ${node} ignores the cluster setting ${name}: ${reason}`);
+      this.warn(`node ${node} ignores the cluster setting ${name}: ${reason}`);
     for (const node of list.unreachable)
-      this.note(`node ${node} did not respond; it gets the cluster settings when it catches up`);
+      this.warn(`node ${node} did not respond; it gets the cluster settings when it catches up`);
   }
 }

@@ -35,8 +35,8 @@ export const nameCell = (name: string): string | null =>
 export abstract class DiagnosticsCommand<T extends typeof Command> extends ClientCommand<T> {
   protected async report(result: Coverage & { omitted?: number }, table: () => string) {
     await this.print(result, { table });
-    if (result.omitted) this.note(`${result.omitted} more not shown; use --limit or --node`);
-    for (const node of result.unreachable) this.note(`node ${node} did not respond`);
+    if (result.omitted) this.warn(`${result.omitted} more not shown; use --limit or --node`);
+    for (const node of result.unreachable) this.warn(`node ${node} did not respond`);
     if (result.unreachable.length > 0) this.setExitCode(5);
   }
 }

@@ -6,6 +6,11 @@ export function drawStatusLine(text: string): void {
   process.stderr.write(CLEAR_LINE + text.slice(0, (process.stderr.columns || 80) - 1));
 }
 
+/** Prints a line to stderr, in place of any status line. */
+export function printToStderr(line: string): void {
+  process.stderr.write(`${process.stderr.isTTY ? CLEAR_LINE : ''}${line}\n`);
+}
+
 /** The values of `--output`. */
 export const OUTPUT_FORMATS = ['table', 'json', 'yaml', 'raw'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
@@ -14,6 +19,8 @@ export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 export interface Views {
   /** Human-readable output; the default on a terminal. */
   readonly table?: () => string;
+  /** The warnings that `table` contains. They go to stderr if the table is not printed. */
+  readonly warnings?: readonly string[];
   /** Plain lines for shell scripts. If defined, this is the default everywhere. */
   readonly text?: () => string | Uint8Array;
   /** The exact bytes, with no trailing newline. */

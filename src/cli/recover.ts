@@ -69,15 +69,20 @@ function listKeys(keys: readonly ListedKey[]): string {
   return names.join(', ');
 }
 
-/** One line per warning, or an empty string. */
-export function warningsReport({ warnings, droppedWrites }: RecoveryPlan): string {
+export function planWarnings({ warnings, droppedWrites }: RecoveryPlan): string[] {
   const lines = [...warnings];
   const deleted = droppedWrites.filter(({ isDeleted }) => isDeleted);
   if (droppedWrites.length > 0)
     lines.push(`Transactions lose their writes to these keys: ${listKeys(droppedWrites)}`);
   if (deleted.length > 0) lines.push(`These half-written keys are deleted: ${listKeys(deleted)}`);
-  return lines.map((line) => `warning: ${line}\n`).join('');
+  return lines;
 }
+
+/** One line per warning, or an empty string. */
+export const warningsReport = (plan: RecoveryPlan): string =>
+  planWarnings(plan)
+    .map((line) => `warning: ${line}\n`)
+    .join('');
 
 /** One line per transaction, or an empty string. */
 export function inDoubtReport(transactions: readonly InDoubtTransaction[]): string {

@@ -321,6 +321,12 @@ function findingsHint({ findings = [] }: ClusterStatus): string {
   return kinds.length === 0 ? '' : ` (see below: ${[...new Set(kinds)].join(', ')})`;
 }
 
+export const nodeWarnings = (nodes: readonly NodeStatus[]): string[] => [
+  ...nodes.flatMap(tornTailWarning),
+  ...clockWarnings(nodes),
+  ...nodes.flatMap(faultInjectionWarning),
+];
+
 export function statusTable(status: ClusterStatus, options: TableOptions = {}): string {
   const { name, id, version, health } = status.cluster;
   const problem = describeHealthProblem(status);
@@ -330,9 +336,7 @@ export function statusTable(status: ClusterStatus, options: TableOptions = {}): 
     ...lastPointLine(status),
     '',
     nodesTable(status.nodes, options),
-    ...status.nodes.flatMap(tornTailWarning),
-    ...clockWarnings(status.nodes),
-    ...status.nodes.flatMap(faultInjectionWarning),
+    ...nodeWarnings(status.nodes),
     ...memoryLines(status.nodes),
     '',
     shardsTable([status.meta, ...status.shards], options),

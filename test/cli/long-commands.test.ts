@@ -1,6 +1,7 @@
 /** Output and errors of `command list` and `command cancel`. */
 import type { Command } from '@oclif/core';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { parse } from 'yaml';
 import CommandCancel from '../../commands/command/cancel.js';
 import CommandList from '../../commands/command/list.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
@@ -39,8 +40,19 @@ it('lists commands as a table, and warns about an unreachable node', async () =>
     1-1  1     eval     k            ann      694a5fe1  running     1s    0      0       0
     "
   `);
-  expect(stderr).toBe('node 3 did not respond, so its commands are not listed\n');
+  expect(stderr).toBe('warning: node 3 did not respond, so its commands are not listed\n');
 });
+
+it.each(['json', 'yaml'])(
+  'warns on stderr with -o %s, and keeps stdout parsable',
+  async (format) => {
+    const { stdout, stderr } = await run(CommandList, '-o', format);
+    expect(parse(stdout)).toMatchObject({ unreachable: [3] });
+    expect(JSON.parse(stderr)).toEqual({
+      warning: { code: null, message: 'node 3 did not respond, so its commands are not listed' },
+    });
+  },
+);
 
 it('prints the command that it canceled', async () => {
   const { stdout, code } = await run(CommandCancel, '1-1');

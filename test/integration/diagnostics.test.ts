@@ -234,7 +234,7 @@ it('names frozen nodes, and works without a quorum', async () => {
   expect(await rkv('client list -o table')).toMatchObject({
     code: 5,
     stdout: expect.stringContaining(' web '),
-    stderr: 'node 1 did not respond\nnode 2 did not respond\n',
+    stderr: 'warning: node 1 did not respond\nwarning: node 2 did not respond\n',
   });
   const slowlog = await rkv('slowlog --json');
   expect([slowlog.code, JSON.parse(slowlog.stdout).unreachable]).toEqual([5, [1, 2]]);
