@@ -69,7 +69,7 @@ it('has one executable, which Node.js runs directly', () => {
   expect(readFileSync(join(ROOT, manifest.bin.rkv), 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/);
 });
 
-it('ships the classic-level version that ADR 19 depends on', () => {
+it('ships the classic-level version that read views depend on', () => {
   expect(manifest.bundleDependencies).toContain('level');
   const copies = packages.filter(([path]) => packageName(path) === 'classic-level');
   expect(copies.map(([, entry]) => entry)).toMatchObject([{ version: '3.0.0', inBundle: true }]);

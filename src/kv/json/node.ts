@@ -6,7 +6,7 @@
  * therefore the same exactly if their bytes are (`-0.0` is not `0.0`). `parseJson` produces canonical text, `JsonEditor`
  * preserves it, and the other modules here rely on it.
  *
- * @see docs/adr/0051-json-as-text.md
+ * @see docs/internals/collections.md#json-documents
  */
 
 import { asBuffer, type ByteKey, fromByteKey } from '../../common/bytes.js';

@@ -5,7 +5,7 @@
  * owner may read those records synchronously. Every load therefore makes progress, even where a read
  * cannot tell whether it would block.
  *
- * @see docs/internals/cold-data.md
+ * @see docs/internals/storage.md#cold-data
  */
 
 import { NameMap, NameSet } from '../../common/map-key.js';

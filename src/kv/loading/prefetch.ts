@@ -2,7 +2,7 @@
  * Loads what applying log entries will read: the old metadata of the written keys, and on a follower
  * the roots and pages of the trees whose edits it repeats.
  *
- * @see docs/internals/cold-data.md
+ * @see docs/internals/storage.md#cold-data
  */
 
 import { contains } from '../../shard/descriptor.js';

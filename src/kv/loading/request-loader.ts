@@ -3,7 +3,7 @@
  * it also loads what the request is likely to miss next. A request that keeps missing becomes a long
  * command, which waits for data without starting over, and is not bound by the request timeout.
  *
- * @see docs/internals/cold-data.md
+ * @see docs/internals/storage.md#cold-data
  */
 
 import { yieldToEventLoop } from '../../common/clock.js';

@@ -2,7 +2,7 @@
  * The empty file `COMPRESSED`, which keeps the stock LevelDB out of a store that the patched one has
  * compressed. The stock binary skips a damaged compressed block, and returns the values that it replaced.
  *
- * @see docs/adr/0053-patched-leveldb.md
+ * @see docs/internals/storage.md#the-patched-leveldb
  */
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';

@@ -1,5 +1,5 @@
 /**
- * Emulates snapshots with iterators to avoid a LevelDB bug (ADR 19).
+ * Emulates snapshots with iterators to avoid a LevelDB bug (docs/internals/storage.md#read-views).
  *
  * A registered snapshot makes compaction keep several versions of a key. If an SSTable boundary
  * falls between them, a later compaction can move only the newer version down a level, which

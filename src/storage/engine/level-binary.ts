@@ -1,4 +1,7 @@
-/** Chooses between the patched build of classic-level and the stock one (ADR 53). */
+/**
+ * Chooses between the patched build of classic-level and the stock one
+ * (docs/internals/storage.md#the-patched-leveldb).
+ */
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { Level } from 'level';

@@ -49,7 +49,10 @@ export interface StoreBatch extends BatchBuilder {
   abandon(): Promise<void>;
 }
 
-/** The SSTables of an on-disk engine, and the binary that reads them (ADR 53). */
+/**
+ * The SSTables of an on-disk engine, and the binary that reads them
+ * (docs/internals/storage.md#the-patched-leveldb).
+ */
 export interface StoreTables {
   /** Whether the binary compresses blocks and verifies their checksums. */
   readonly isPatched: boolean;

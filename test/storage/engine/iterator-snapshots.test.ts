@@ -1,4 +1,4 @@
-/** Regression tests for the LevelDB snapshot workaround (ADR 19). */
+/** Regression tests for the LevelDB snapshot workaround (docs/internals/storage.md#read-views). */
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

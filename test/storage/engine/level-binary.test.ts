@@ -1,4 +1,7 @@
-/** What the patch changes in LevelDB (ADR 53). Where it can, the stock binary is the control. */
+/**
+ * What the patch changes in LevelDB (docs/internals/storage.md#the-patched-leveldb). Where it can,
+ * the stock binary is the control.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import {
   cp,

@@ -6,10 +6,10 @@
  * key can fall between the two states. A flush makes a key's mark before the key leaves the overlay,
  * and the indexer deletes the mark only after the row is in the store.
  *
- * A view of the store serves its point reads one at a time (ADR 19), which is too slow for a thousand
- * rows. So rows and documents are read from the live store, and from the view only if they have
- * changed. For rows, the indexer hands over those that it is about to replace. For documents, the row has
- * the checksum of the right version.
+ * A view of the store serves its point reads one at a time (docs/internals/storage.md#read-views),
+ * which is too slow for a thousand rows. So rows and documents are read from the live store, and
+ * from the view only if they have changed. For rows, the indexer hands over those that it is about
+ * to replace. For documents, the row has the checksum of the right version.
  */
 
 import { assert } from '../../../common/assert.js';
@@ -106,7 +106,10 @@ export class IndexView {
   readonly #parts: readonly Part[];
   readonly #snapshot: StoreSnapshot;
   readonly #keysOnly: StoreIterator;
-  /** Null unless the view is broad. A reverse iterator cannot be added to a view later (ADR 19). */
+  /**
+   * Null unless the view is broad. A reverse iterator cannot be added to a view later
+   * (docs/internals/storage.md#read-views).
+   */
   readonly #descendingKeys: StoreIterator | null = null;
   /** By bucket, a time before which no key or hash field expires. Null unless the view is broad. */
   readonly #expiryBounds: Float64Array | null = null;

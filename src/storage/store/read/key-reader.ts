@@ -22,7 +22,8 @@
  * (test/support/read-layers.ts).
  *
  * A read is synchronous, so its result cannot be stale. `load` is only an optimization: it brings many
- * keys into layer 1, so that a later read of them need not wait for the disk (ADR 8).
+ * keys into layer 1, so that a later read of them need not wait for the disk
+ * (docs/internals/storage.md#caches).
  */
 
 import { assert } from '../../../common/assert.js';

@@ -1,7 +1,7 @@
 /**
  * Reads single records from the store without letting the disk hold up the event loop.
  *
- * @see docs/internals/cold-data.md
+ * @see docs/internals/storage.md#cold-data
  */
 
 import type { Clock } from '../../../common/clock.js';

@@ -9,7 +9,7 @@
  * Records live outside the JavaScript heap, where they would slow garbage collection and more than double
  * in cost. They are hashed into partitions of about a megabyte, so that a compaction pauses only briefly.
  *
- * @see docs/adr/0048-record-cache.md
+ * @see docs/internals/storage.md#caches
  */
 import { mix32 } from '../../../common/integers.js';
 
