@@ -35,3 +35,6 @@ export const SUPPORTED_VERSIONS = { min: INITIAL_CLUSTER_VERSION, max: MAX_CLUST
 export const SEARCH_CLUSTER_VERSION = 14;
 
 // Version 15, which 1.1.0 introduces.
+
+/** The metadata command `set-uid`. */
+export const UID_CLUSTER_VERSION = 15;

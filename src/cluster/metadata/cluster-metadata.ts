@@ -167,6 +167,11 @@ export interface ClusterMetadata {
   readonly formatVersion: number;
   readonly clusterName: string;
   readonly clusterVersion: number;
+  /**
+   * Random, whereas clusters with the same bootstrap list share their cluster ID. Absent until the
+   * first backup. See docs/internals/backup.md#the-cluster-uid.
+   */
+  readonly uid?: string;
   readonly nodes: readonly NodeRecord[];
   readonly shards: readonly ShardRecord[];
   /** Shard, node and job IDs are never reused. */

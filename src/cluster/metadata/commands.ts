@@ -92,6 +92,8 @@ export type MetaCommand =
   | { readonly op: 'update-users'; readonly update: UserUpdate }
   /** Starts a restore or changes its phase. Rejected unless the latest restore is still `from`. */
   | { readonly op: 'set-restore'; readonly from: RestoreState | null; readonly to: RestoreState }
+  /** Ignored if the cluster has a UID, so that the first of concurrent proposals wins. */
+  | { readonly op: 'set-uid'; readonly uid: string }
   | { readonly op: 'record-backup'; readonly at: number }
   | ({ readonly op: 'renew-archive' } & ArchiveRenewal)
   | { readonly op: 'forget-archive'; readonly at: number }
@@ -189,6 +191,8 @@ function execute(
       return { ...metadata, sentinelMaster: command.master };
     case 'update-users':
       return updateUsers(metadata, command.update);
+    case 'set-uid':
+      return metadata.uid === undefined ? { ...metadata, uid: command.uid } : metadata;
     case 'record-backup':
       return recordBackup(metadata, command.at);
     case 'renew-archive':
