@@ -1,4 +1,7 @@
-/** Mutants of the rules for writes that are answered like reads (ADR 64). */
+/**
+ * Mutants of the rules for writes that are answered like reads
+ * (docs/internals/execution.md#read-like-writes).
+ */
 import type { Detector, Mutant } from './mutant.js';
 
 const ROUTER = 'src/cluster/router/shard-request.ts';

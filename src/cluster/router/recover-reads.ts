@@ -20,7 +20,7 @@ export const hasOmittedReply = (result: Result): boolean =>
  * The reads after the last write are dropped from the result, and so count as not run.
  *
  * @param run - Runs a request without publishing its messages. Must not reject.
- * @see docs/adr/0036-reads-stay-out-of-the-log.md
+ * @see docs/internals/execution.md#reads-stay-out-of-the-log
  */
 export async function recoverReads(
   routed: Routed,

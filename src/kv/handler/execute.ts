@@ -77,7 +77,7 @@ export function execute(
  * were acknowledged there, the key would outlive its deletion. A read or an empty pop in its place is only
  * stale, and the client's next one finds the key.
  *
- * @see docs/adr/0064-read-like-writes.md
+ * @see docs/internals/execution.md#read-like-writes
  */
 function isReadLike(request: SingleRequest, txn: BufferedTxn, result: SingleResult): boolean {
   if (txn.mutations.length > 0 || txn.hasCalledWrite || request.kind !== 'command') return false;

@@ -2,7 +2,7 @@
  * Edits to the machine code of the pinned Lua build, which are applied when it is loaded. To see the
  * code around one, run WABT's `wasm-objdump -d` on `liblua5.1.wasm`.
  *
- * @see docs/adr/0022-metered-lua.md
+ * @see docs/internals/execution.md#lua
  */
 import { NO_RESULT, OP } from './opcodes.js';
 

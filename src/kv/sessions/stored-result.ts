@@ -2,7 +2,7 @@
  * Decides how much of a result is logged for retries. The reply of a read that shares a commit with
  * writes is replaced by its checksum, which lets the router recover it after a failover.
  *
- * @see docs/adr/0036-reads-stay-out-of-the-log.md
+ * @see docs/internals/execution.md#reads-stay-out-of-the-log
  */
 import {
   isErrorReply,

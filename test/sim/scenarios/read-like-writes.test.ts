@@ -1,4 +1,7 @@
-/** Scripts that only read and pops that find nothing, which need no log entry (ADR 64). Node 1 leads. */
+/**
+ * Scripts that only read and pops that find nothing, which need no log entry
+ * (docs/internals/execution.md#read-like-writes). Node 1 leads.
+ */
 
 import { describe, expect, it, vi } from 'vitest';
 import { LEASE } from '../../../src/api/request.js';
