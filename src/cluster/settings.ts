@@ -1,4 +1,7 @@
-/** Cluster settings: values of dynamic options that the metadata group replicates. See ADR 45. */
+/**
+ * Cluster settings: values of dynamic options that the metadata group replicates. See
+ * docs/internals/sharding.md#cluster-settings.
+ */
 
 import type { Setting, SettingChange, SettingList } from '../api/status.js';
 import { RkvError } from '../common/errors.js';

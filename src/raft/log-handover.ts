@@ -9,7 +9,7 @@
  * 2. It adopts only a more up-to-date log, so t ≤ T.
  * 3. By Leader Completeness, the leader of T had the committed entries, so none is truncated.
  *
- * @see docs/adr/0056-repair.md
+ * @see docs/internals/repair.md#damaged-stores
  */
 import type { LogIndex, Term } from '../shard/ids.js';
 import { commitTo } from './commit.js';

@@ -2,7 +2,7 @@
  * Repairs a group that cannot elect a leader because of damaged replicas. An intact replica copies
  * their logs, which lets it win an ordinary election. If it is not a voter, it sends them snapshots.
  *
- * @see docs/adr/0056-repair.md
+ * @see docs/internals/repair.md#damaged-stores
  */
 
 import { isVoter } from '../raft/state.js';

@@ -244,7 +244,7 @@ describe('replication, §5.3', () => {
   it('FollowerCheckMsgApp: refused where the logs differ, with a hint', () => {
     const log = [1, 2];
     const cases: [prev: number, prevTerm: number, answer: string][] = [
-      // etcd acknowledges its commit index here. See ADR 44.
+      // etcd acknowledges its commit index here. See docs/internals/repair.md#restored-disks.
       [0, 0, 'match=0'],
       [1, 1, 'match=1'],
       [2, 2, 'match=2'],

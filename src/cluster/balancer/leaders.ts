@@ -1,5 +1,5 @@
 /**
- * Plans leader transfers: rules 7 to 9 of plan.ts (ADR 27).
+ * Plans leader transfers: rules 7 to 9 of plan.ts (docs/internals/sharding.md#placing-leaders).
  *
  * A node batches the messages and syncs of all shards that it leads. So leaders *gather* on one node,
  * preferably the one that clients use, and *spread* only when that node is saturated. They gather again

@@ -1,6 +1,6 @@
 /**
- * Plans merges (ADR 35). The balancer merges across its own boundaries once no reason for a split
- * applies. Boundaries that an operator chose stay.
+ * Plans merges (docs/internals/sharding.md#when-to-split). The balancer merges across its own
+ * boundaries once no reason for a split applies. Boundaries that an operator chose stay.
  *
  * Hysteresis prevents split/merge cycles: the merged shard must be well below the size and CPU
  * thresholds, and must have been so for a while (`ClusterView.mergeableBoundaries`).

@@ -1,6 +1,7 @@
 /**
  * The balancer's policy, most urgent rule first. Writes are cheapest in large batches, so a cluster
- * has as few shards, led by as few nodes, as its data and load allow (ADR 27 and 35).
+ * has as few shards, led by as few nodes, as its data and load allow
+ * (docs/internals/sharding.md#when-to-split).
  *
  *  1. Replace the voters of a lost node.
  *  2. Halve a shard that is too large to copy.

@@ -1,6 +1,7 @@
 /**
- * Plans splits (ADR 35). Requests that span shards are expensive, so a shard splits only for its size,
- * for its nodes' disks, or for load that would stay within the new shards.
+ * Plans splits (docs/internals/sharding.md#when-to-split). Requests that span shards are expensive,
+ * so a shard splits only for its size, for its nodes' disks, or for load that would stay within the
+ * new shards.
  */
 import type { BalanceStep } from '../../api/balance.js';
 import { minBy } from '../../common/ranking.js';

@@ -20,7 +20,7 @@
  * The handler keeps no state between requests. If something has to happen first, it answers `NOT_READY`,
  * and the starting node asks again.
  *
- * @see docs/adr/0043-ordinals.md
+ * @see docs/internals/sharding.md#ordinals
  */
 
 import { NO_ADDRESSES } from '../../api/status.js';

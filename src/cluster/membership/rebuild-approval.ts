@@ -2,7 +2,7 @@
  * Decides from status reports whether a node may replace its damaged store with an empty one. Its
  * WAL keeps every vote and entry, so this needs no quorum, only another copy of what it has applied.
  *
- * @see docs/adr/0056-repair.md
+ * @see docs/internals/repair.md#damaged-stores
  */
 
 import { groupName } from '../../api/status.js';

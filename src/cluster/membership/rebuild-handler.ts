@@ -8,7 +8,7 @@
  * 1. The WAL still has every entry that the member has acknowledged (`findTruncatedLog`).
  * 2. Other nodes have a good copy of everything in the store (`findRebuildBlocker`).
  *
- * @see docs/adr/0056-repair.md
+ * @see docs/internals/repair.md#damaged-stores
  */
 
 import { nodeId } from '../../shard/ids.js';

@@ -19,7 +19,7 @@
  * If the store cannot be used at all, the node waits in log-only mode, in which it only votes and
  * appends. The steps are the same.
  *
- * @see docs/adr/0056-repair.md
+ * @see docs/internals/repair.md#damaged-stores
  */
 
 import type { ClusterContext } from '../../cluster/context.js';

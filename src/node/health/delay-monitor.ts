@@ -21,7 +21,7 @@
  * 4. The disk recovers. The probes show the recovery even if no client writes. After ten seconds of
  *    normal delays, node 1 is healthy again.
  *
- * @see docs/adr/0052-slow-nodes.md
+ * @see docs/internals/repair.md#slow-nodes
  */
 
 import { LARGE_TRANSFER_BYTES } from '../../api/limits.js';

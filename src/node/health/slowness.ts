@@ -3,7 +3,7 @@
  *
  * A node's own load must not make it slow: the load would follow its leaders to the next node.
  *
- * @see docs/adr/0052-slow-nodes.md
+ * @see docs/internals/repair.md#slow-nodes
  */
 import type { Slowness } from '../../api/status.js';
 import { Backoff } from '../../common/backoff.js';

@@ -2,7 +2,7 @@
  * Fences a node whose log cannot be reconciled with the cluster's: it stops, and its data directory
  * never starts again under the same replica IDs.
  *
- * @see docs/adr/0044-restored-disks.md
+ * @see docs/internals/repair.md#restored-disks
  */
 
 import { groupName } from '../../api/status.js';

@@ -95,7 +95,7 @@ function failIfClusterExists({ clock, joiner, dataDir, failure }: NodeContext): 
  * forever, because that needs the consent of every listed node.
  *
  * @throws {RkvError} `WRONG_IDENTITY` if the directory has data that the cluster does not know.
- * @see docs/adr/0043-ordinals.md
+ * @see docs/internals/sharding.md#ordinals
  */
 export async function resolveOrdinal(
   requested: NodeOptions,

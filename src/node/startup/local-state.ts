@@ -55,7 +55,8 @@ function checkNeedsNoRecovery({ nodeOptions, self, dataDir }: NodeContext): void
  * Records this start (a boot) in the data directory, with the WAL frame at which each earlier boot ended.
  *
  * Peers remember the last frame that this node synced in a boot. If that boot now ends at a lower
- * frame, the disk has lost writes, as after restoring a volume snapshot, and they refuse it (ADR 44).
+ * frame, the disk has lost writes, as after restoring a volume snapshot, and they refuse it
+ * (docs/internals/repair.md#restored-disks).
  */
 function recordBoot({ dataDir }: NodeContext, { log }: Storage): Promise<void> {
   const { boots, bootEnds: recordedEnds = {} } = dataDir.identity;

@@ -7,7 +7,7 @@
  * 3. Replace the logs.
  * 4. Remove the plan from node.json.
  *
- * @see docs/adr/0033-recovery.md
+ * @see docs/internals/repair.md#disaster-recovery
  */
 
 import { isDeepStrictEqual } from 'node:util';

@@ -3,7 +3,7 @@
  * one node depends only on its own store and on the WALs, so it can be repeated after other nodes'
  * stores have been rewritten.
  *
- * @see docs/adr/0033-recovery.md
+ * @see docs/internals/repair.md#disaster-recovery
  */
 
 import { formerReplicasByGroup } from '../../cluster/membership/identity-file.js';

@@ -1,4 +1,7 @@
-/** Times reads on a node that has none of its own, for the detection of slow nodes (ADR 52). */
+/**
+ * Times reads on a node that has none of its own, for the detection of slow nodes
+ * (docs/internals/repair.md#slow-nodes).
+ */
 import type { Clock } from '../../../common/clock.js';
 import type { Span } from '../../../shard/descriptor.js';
 import type { OrderedStore, StoreRange } from '../../engine/ordered-store.js';
