@@ -3,7 +3,7 @@
  * on the same content. Exits with 0 once all have passed, with 1 if any has failed, and with 3 if some
  * remain.
  *
- * @see docs/testing.md#release-checks
+ * @see CONTRIBUTING.md#release-checks
  */
 import { join, resolve } from 'node:path';
 import { exitWithUsage, parseInteger, parseOptions } from './lib/options.js';

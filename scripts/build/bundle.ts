@@ -52,7 +52,7 @@ const COMMONJS_OPTIONS = {
 
 /**
  * Bundles the CLI and the server into a few chunks. Unbundled, resolving hundreds of small modules
- * dominates startup time (ADR 10).
+ * dominates startup time (CONTRIBUTING.md#bundles).
  *
  * A dynamic import of a bundled CommonJS package, such as yaml, has only a default export.
  *

@@ -1,6 +1,6 @@
 /**
- * Shrinks a cluster whose nodes have ordinals (docs/internals/sharding.md#ordinals), for `rkv node
- * resize` and its HTTP route.
+ * Shrinks a cluster whose nodes have ordinals (docs/internals/sharding.md#ordinals), for
+ * `rkv node resize` and its HTTP route.
  * Both steps are idempotent, so they can be repeated if their outcome is unknown.
  */
 

@@ -4,8 +4,9 @@ const topic = (name: string, commands: string): string[] =>
   commands.split(' ').map((command) => `${name} ${command}`);
 
 /**
- * The commands that start from a cached bundle, which takes `rkv get` from 474 ms to 231 ms (ADR 10),
- * by the name of the bundle. Each run reads its whole bundle, so the data commands have a small one.
+ * The commands that start from a cached bundle, which halves their startup time
+ * (CONTRIBUTING.md#bundles), by the name of the bundle. Each run reads its whole bundle, so the
+ * data commands have a small one.
  */
 export const FAST_COMMANDS = {
   data: [

@@ -3,7 +3,7 @@
  * Linux's special files are missing, and 127.0.0.1 is the only IPv4 loopback address. Dependencies
  * still see Linux, so that their native modules load. Programs such as ps and sh remain Linux's.
  *
- * @see docs/testing.md
+ * @see CONTRIBUTING.md#testing
  */
 const fs = require('node:fs');
 const { syncBuiltinESMExports } = require('node:module');

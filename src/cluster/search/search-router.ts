@@ -5,7 +5,7 @@
  * to every shard, and merged. The shard with the catalog refuses it if the copy was outdated, and the
  * query then starts over with a new copy.
  *
- * @see docs/adr/0065-secondary-indexes.md
+ * @see docs/internals/indexes.md
  */
 
 import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';

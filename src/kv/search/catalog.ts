@@ -3,7 +3,7 @@
  * any key. Each element maps an index's name to its encoded definition. The key does not exist while
  * there are no indexes.
  *
- * @see docs/adr/0065-secondary-indexes.md
+ * @see docs/internals/indexes.md
  */
 
 import { PROBE_DATABASE } from '../../api/limits.js';

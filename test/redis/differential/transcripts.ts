@@ -1,6 +1,6 @@
 /**
  * The handshake and discovery commands of clients that the tests cannot install, with the replies
- * each client requires. Written by hand, not recorded from running clients.
+ * each client requires. They are not recorded from running clients.
  */
 import { expect } from 'vitest';
 import { CLOSED, type RawClient } from './raw-client.js';

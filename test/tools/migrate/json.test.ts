@@ -1,4 +1,4 @@
-/** JSON documents in DUMP payloads and RDB files, and their verification. The encoded values are written by hand. */
+/** JSON documents in DUMP payloads and RDB files, and their verification. The tests encode the values themselves. */
 import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
