@@ -6,7 +6,7 @@ const unitTest = (test: string): Detector => ({
 });
 const SIMULATOR: Detector = { seeds: 20, invariant: 'connection order' };
 
-/** Violations of order per slot (ADR 50). */
+/** Violations of order per slot (docs/internals/connections.md#order-per-slot). */
 export const LANE_MUTANTS: readonly Mutant[] = [
   {
     name: 'lanes: a multi-key command overtakes an earlier command on its slot',

@@ -1,4 +1,7 @@
-/** The syntax and meaning of Redis's ACL rules for commands, keys and channels. See ADR 25. */
+/**
+ * The syntax and meaning of Redis's ACL rules for commands, keys and channels. See
+ * docs/internals/connections.md#authorization.
+ */
 import { type Grants, NO_GRANTS, PRESETS } from './users.js';
 
 /** In the order in which Redis lists them. */

@@ -1,7 +1,7 @@
 /**
  * The node-wide account of the memory that clients can make a node hold.
  *
- * @see docs/adr/0038-memory-budget.md
+ * @see docs/internals/connections.md#the-memory-budget
  */
 import { getHeapStatistics } from 'node:v8';
 import { RkvError } from '../common/errors.js';

@@ -11,7 +11,7 @@
  * 3. V8's heap can fill up while the process has memory left. If a full collection leaves more than
  *    `MAX_HEAP_BYTES`, `other` is raised until the budget is overdrawn by the difference.
  *
- * @see docs/adr/0038-memory-budget.md
+ * @see docs/internals/connections.md#the-memory-budget
  */
 
 import { existsSync, openSync, readSync } from 'node:fs';

@@ -2,7 +2,7 @@
  * The core's part in leader leases (§6.4.1): when a leader may use one, and when a replica refuses to
  * vote. The application times the leases on its own clock, because ticks lag behind it after a stall.
  *
- * @see docs/adr/0047-short-leader-leases.md
+ * @see docs/internals/raft.md#leader-leases
  */
 import { type Core, isSoleVoter } from './state.js';
 import type { EntryId } from './types.js';

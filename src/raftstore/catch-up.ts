@@ -3,7 +3,7 @@
  * need, and slows its writes if they would otherwise never catch up. Both are bounded, so that a
  * slow minority cannot stall the group.
  *
- * @see docs/adr/0041-catching-up.md for what each threshold gains.
+ * @see docs/internals/raft.md#catching-up for what each threshold gains.
  */
 
 import type { MonoMs } from '../common/time.js';

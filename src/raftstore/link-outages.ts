@@ -2,7 +2,7 @@
  * Remembers when this node's link cut it off from the cluster, and decides whether that link flaps.
  * Like route flap damping (RFC 2439), this keeps leaders away until the link has proved stable.
  *
- * @see docs/adr/0058-control-connection.md
+ * @see docs/internals/raft.md#the-control-connection
  */
 
 /** Older outages are forgotten. */

@@ -6,7 +6,7 @@
  * tolerates any delay, so this affects only latency: if a fast follower stalls, a commit waits up to
  * that long, and the follower loses its rank.
  *
- * @see docs/adr/0028-batching-per-node.md
+ * @see docs/internals/raft.md#batching
  */
 import type { Clock } from '../common/clock.js';
 import type { Message, MessageOf } from '../raft/types.js';

@@ -6,7 +6,7 @@
  * The node keeps the promises, because a split can replace a replica that has made one.
  *
  * @see Raft dissertation, section 6.4.1
- * @see docs/adr/0047-short-leader-leases.md
+ * @see docs/internals/raft.md#leader-leases
  */
 
 import type { Message } from '../raft/types.js';

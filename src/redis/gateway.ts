@@ -1,4 +1,6 @@
-/** The RESP server's side of `RedisGateway`. See ADR 55. */
+/**
+ * The RESP server's side of `RedisGateway`. See docs/internals/connections.md#the-rest-protocol.
+ */
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';

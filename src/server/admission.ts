@@ -12,7 +12,7 @@
  * A request passes two gates: `AdmissionControl` bounds the memory of the arguments in flight, and
  * then a `Limiter` bounds the number of requests. A client is patient if it has set no deadline.
  *
- * @see docs/adr/0040-admission-control.md
+ * @see docs/internals/connections.md#admission-control
  * @see RFC 8289 (CoDel), for the minimum delay of an interval as the sign of a standing queue
  */
 

@@ -4,7 +4,7 @@
  * a valid read index without a further round.
  *
  * @see Raft dissertation, section 6.4.1
- * @see docs/adr/0047-short-leader-leases.md
+ * @see docs/internals/raft.md#leader-leases
  */
 
 import type { EpochMs, MonoMs } from '../../common/time.js';

@@ -114,7 +114,7 @@ export class Client {
    * missed step 1. For the same reason, each WATCH ends the pin of the one before. A write ends it too,
    * because it may be applied by a new leader, and the connection must read its own writes.
    *
-   * @see docs/adr/0047-short-leader-leases.md
+   * @see docs/internals/raft.md#leader-leases
    */
   pinnedReplica: LocalShard | null = null;
   /** The blocking command that is running. */

@@ -1,6 +1,7 @@
 /**
- * Chooses the node that Redis Sentinel clients use as their master (ADR 32). Every node serves every
- * key, so the choice affects availability and speed, but never correctness.
+ * Chooses the node that Redis Sentinel clients use as their master
+ * (docs/internals/connections.md#sentinel). Every node serves every key, so the choice affects
+ * availability and speed, but never correctness.
  *
  * The master is part of the cluster metadata. The first query elects one, and until then nothing
  * here runs. Afterwards the metadata leader replaces a master only if another node is healthier.

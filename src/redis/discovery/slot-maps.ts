@@ -3,7 +3,7 @@
  * master of its slot map, which may be outdated and may have come from any node. So every node
  * remembers the maps that it has advertised, and covers its share: its buckets in any node's maps.
  *
- * @see docs/adr/0037-advertised-slot-maps.md
+ * @see docs/internals/connections.md#keyspace-commands-on-the-cluster-port
  */
 import { LRUCache } from 'lru-cache';
 import type { Messenger, RemoteCall } from '../../cluster/peers/messenger.js';

@@ -1,4 +1,7 @@
-/** Decides which earlier commands of its connection a command must follow. See ADR 50. */
+/**
+ * Decides which earlier commands of its connection a command must follow. See
+ * docs/internals/connections.md#order-per-slot.
+ */
 
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import { planWait } from '../../kv/commands/blocking.js';

@@ -2,7 +2,7 @@
  * Detects a dead connection by its lack of progress. A ping's timeout cannot, because on a narrow
  * link the reply waits behind megabytes of data.
  *
- * @see docs/adr/0058-control-connection.md
+ * @see docs/internals/raft.md#the-control-connection
  */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../common/clock.js';

@@ -172,7 +172,10 @@ export class CertificateStore implements TlsDialOptions {
     return this.current.secureContext;
   }
 
-  /** Ignores the dialed host, so that nodes can change addresses (ADR 24). */
+  /**
+   * Ignores the dialed host, so that nodes can change addresses
+   * (docs/internals/connections.md#tls).
+   */
   checkIdentity(certificate: PeerCertificate): string | null {
     return checkNodeIdentity(certificate, this.peerNames);
   }

@@ -1,4 +1,7 @@
-/** The application's side of leader leases (ADR 47), on a clock that counts the fuzzer's steps. */
+/**
+ * The application's side of leader leases (docs/internals/raft.md#leader-leases), on a clock that
+ * counts the fuzzer's steps.
+ */
 import type { Message, Raft, ReadState } from '../../../src/raft/types.js';
 import type { ReplicaId, Term } from '../../../src/shard/ids.js';
 

@@ -1,4 +1,7 @@
-/** The rules of leader leases (ADR 47). Node 1 holds the lease, and must never serve a stale read. */
+/**
+ * The rules of leader leases (docs/internals/raft.md#leader-leases). Node 1 holds the lease, and
+ * must never serve a stale read.
+ */
 
 import { describe, expect, it, vi } from 'vitest';
 import { LEASE } from '../../../src/api/request.js';

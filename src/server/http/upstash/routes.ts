@@ -3,7 +3,7 @@
  * connection, so the RESP server orders, authorizes and limits the commands.
  *
  * @see https://upstash.com/docs/redis/features/restapi
- * @see ADR 55
+ * @see docs/internals/connections.md#the-rest-protocol
  */
 
 import type { ServerResponse } from 'node:http';
