@@ -1,6 +1,6 @@
 /**
  * `rkv migrate follow` writes import batches: an RKV.EXEC whose first member is RKV.IMPORT. Such a batch
- * is all-or-nothing, and sees expired data as alive. See docs/adr/0042-following-redis.md.
+ * is all-or-nothing, and sees expired data as alive. See docs/internals/migration.md.
  */
 
 import { PROBE_DATABASE } from '../../api/limits.js';

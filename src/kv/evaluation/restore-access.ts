@@ -1,7 +1,7 @@
 /**
  * Decides which requests may open the keys of a bucket during a restore or an import.
  *
- * @see docs/adr/0042-following-redis.md
+ * @see docs/internals/migration.md
  */
 import { PROBE_DATABASE } from '../../api/limits.js';
 import type { KeyRef } from '../../storage/store/types.js';

@@ -21,7 +21,7 @@
  * a module's private encoding, so the importer only notes in the checkpoint that they have changed.
  * `#copyIndexes` then asks the source for the current ones.
  *
- * @see docs/adr/0042-following-redis.md
+ * @see docs/internals/migration.md
  */
 
 import { rmSync } from 'node:fs';
