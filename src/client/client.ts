@@ -116,6 +116,11 @@ export class Client {
     return this.#dispatcher.routingTable.topology;
   }
 
+  /** @internal The cluster's clock in Unix milliseconds, which this machine's need not agree with. */
+  clusterTime(): number {
+    return this.#dispatcher.clusterTime();
+  }
+
   /** Returns the ID of the shard that owns a key, or null if the topology is not known yet. */
   shardOf(key: Bytes): number | null {
     const bucket = keyBucket(toBytes(key));
