@@ -6,7 +6,7 @@
  * command leaves a *gap*, and the commands behind a gap are refused with `SKIPPED`.
  *
  * - **Cause.** A retryable error or an unknown outcome leaves a gap, and so does `SKIPPED` itself. An error
- *   that Redis would give too, such as WRONGTYPE, does not.
+ *   that Redis would give too, such as WRONGTYPE, does not. Neither does any failure of a query (`isQuery`).
  * - **Scope.** A gap stops the commands that must follow the failed one (ordering.ts). It covers one
  *   bucket if that command was ordered only within its slot, and otherwise the whole connection. Commands
  *   wait in *lanes* (lane.ts), which have the same scopes. Of those that wait already, a gap stops only
@@ -42,6 +42,17 @@ function leavesGap(result: RoutedResponse): boolean {
   return isErrorReply(result) && result.code === 'NOT_READY';
 }
 
+/**
+ * Whether the command only reads a secondary index, like FT.SEARCH. A query can time out, or meet an index
+ * that is still filling, in a healthy cluster. A gap would then fail the unrelated callers that share its
+ * connection. A query is a barrier (ordering.ts), so the commands behind it start only after it has failed,
+ * and it cannot see their writes.
+ *
+ * Other reads do leave a gap: if `LRANGE q 0 9` fails, `LTRIM q 10 -1` would discard unread elements.
+ */
+const isQuery = ({ entry: { spec } }: PendingCommand): boolean =>
+  spec.group === 'search' && spec.flags.includes('readonly');
+
 /** The scope of a gap that is not limited to one bucket. See `PendingCommand.bucket`. */
 const WHOLE_CONNECTION = null;
 
@@ -56,7 +67,7 @@ export class Gaps {
    * @param result - The response to a request of the command, or what its handler threw.
    */
   onResult(command: PendingCommand, result: RoutedResponse): void {
-    if (!leavesGap(result)) return;
+    if (!leavesGap(result) || isQuery(command)) return;
     const wasInLane = command.lane !== null;
     const wasRefusedOnArrival = result === SKIPPED && !wasInLane;
     // The connection's gap already stops all later commands. A second gap, in this command's bucket,

@@ -2,6 +2,7 @@
 
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
+import { errorReply } from '../../../src/api/reply.js';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { REPLY_TOO_LARGE } from '../../../src/kv/handler/errors.js';
@@ -275,6 +276,41 @@ describe('after a failure', () => {
       await serve(fake, 'set');
       expect(await next).toEqual(['+OK']);
     }
+  });
+
+  it.each(['FT.SEARCH idx *', 'FT.INFO idx', 'FT._LIST'])(
+    'of %s, the commands behind it run, and it is not sent again',
+    async (line) => {
+      const name = line.split(' ')[0]!.toLowerCase();
+      const filling = errorReply('NOT_READY', 'TRYAGAIN the index is being filled');
+      for (const port of ['address', 'clusterAddress'] as const)
+        for (const failure of [NO_LEADER, UNKNOWN, filling]) {
+          const { fake, client } = await open('manual', {}, port);
+          const replies = client.pipeline(split(line, 'SET a 1', 'INCR a'));
+          await serve(fake, name, failure);
+          await serve(fake, 'set incr');
+          expect(await replies).toEqual([expect.stringMatching(/^-/), '+OK', 2]);
+          expect(inFlight(fake)).toEqual([]);
+        }
+    },
+  );
+
+  it.each([
+    ['LRANGE a 0 9', 'LTRIM a 10 -1'],
+    ['FT.DROPINDEX idx DD', 'HSET a f 1'],
+    ['FT.CREATE idx SCHEMA f TAG', 'HSET a f 1'],
+  ])('of %s, %s is refused', async (first, second) => {
+    const { fake, client } = await open('manual', { inFlight: 1 });
+    const replies = client.pipeline(split(first, second));
+    await serve(fake, first.split(' ')[0]!.toLowerCase(), NO_LEADER);
+    expect(await replies).toEqual([clusterDown, skipped]);
+  });
+
+  it('a search does not let the commands behind it pass an earlier failure', async () => {
+    const { fake, client } = await open('manual');
+    const replies = client.pipeline(split('SET a 1', 'FT.SEARCH idx *', 'INCR a'));
+    await serve(fake, 'set', NO_LEADER);
+    expect(await replies).toEqual([clusterDown, skipped, skipped]);
   });
 
   it('of a conditional EXEC, the commands behind it are refused', async () => {
