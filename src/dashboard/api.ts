@@ -17,10 +17,19 @@ export function createLogin(user: string, password: string): Login {
   return { user, authorization: `Basic ${btoa(String.fromCharCode(...bytes))}` };
 }
 
-/** Reloads the page, so that nothing of the previous user stays visible. Null signs out. */
+/** Reloads the page, so that nothing of the previous user stays visible. */
 export function switchLogin(login: Login | null): void {
   sessionStorage.setItem(LOGIN_KEY, JSON.stringify(login));
   location.reload();
+}
+
+/** Reaches this node's other tabs. A duplicated tab has its own copy of the login. */
+const signOuts = new BroadcastChannel(LOGIN_KEY);
+signOuts.onmessage = () => switchLogin(null);
+
+export function signOut(): void {
+  signOuts.postMessage(null);
+  switchLogin(null);
 }
 
 /** `x-requested-with` tells the node not to trigger the browser's own login dialog. */
@@ -40,7 +49,11 @@ export class ApiError extends Error {
 }
 
 /** @throws {ApiError} The node's error, or `UNREACHABLE` if there was no valid response. */
-export async function request<T>(path: string, init: RequestInit = {}): Promise<T> {
+async function send<T>(
+  url: string,
+  init: RequestInit,
+  readBody: (response: Response) => Promise<T>,
+): Promise<T> {
   const unreachable = (): never => {
     const outcome =
       init.method === undefined ? '' : '; the change may or may not have been applied';
@@ -48,12 +61,28 @@ export async function request<T>(path: string, init: RequestInit = {}): Promise<
   };
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const headers = { ...loginHeaders(), ...init.headers };
-  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store', ...init, headers }).catch(
+  const response = await fetch(url, { signal, cache: 'no-store', ...init, headers }).catch(
     unreachable,
   );
-  const body = await response.json().catch(unreachable);
-  if (response.ok) return body;
-  throw new ApiError(body.code, body.hint ? `${body.detail} (${body.hint})` : body.detail);
+  if (response.ok) return readBody(response).catch(unreachable);
+  const { code, detail, hint } = await response.json().catch(unreachable);
+  throw new ApiError(code, hint ? `${detail} (${hint})` : detail);
+}
+
+/** @throws {ApiError} See `send`. */
+export const request = <T>(path: string, init: RequestInit = {}): Promise<T> =>
+  send(`v1/${path}`, init, (response) => response.json());
+
+export const loadMetrics = (): Promise<string> =>
+  send('metrics', {}, (response) => response.text());
+
+/** Saves a response as a file. A plain link would not carry the login. */
+export async function download(path: string, fileName: string): Promise<void> {
+  // A large value can take longer than the usual timeout.
+  const blob = await send(`v1/${path}`, { signal: null }, (response) => response.blob());
+  const href = URL.createObjectURL(blob);
+  Object.assign(document.createElement('a'), { href, download: fileName }).click();
+  URL.revokeObjectURL(href);
 }
 
 export const post = <T>(path: string, body: object = {}): Promise<T> =>

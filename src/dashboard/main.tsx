@@ -1,7 +1,7 @@
 /** The web dashboard: navigation, theme and connection state around the pages. */
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { currentLogin, switchLogin } from './api.js';
+import { currentLogin, signOut } from './api.js';
 import { Icon } from './components/icon.js';
 import { Badge, Banner, EmptyState, Loading } from './components/ui.js';
 import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
@@ -10,6 +10,7 @@ import { ClientsPage, SlowlogPage } from './pages/diagnostics.js';
 import { IndexesPage } from './pages/indexes.js';
 import { KeysPage } from './pages/keys.js';
 import { LoginPage } from './pages/login.js';
+import { MetricsPage } from './pages/metrics.js';
 import { OverviewPage } from './pages/overview.js';
 import { ShardsPage } from './pages/shards.js';
 
@@ -23,6 +24,8 @@ const PAGES = [
   { id: 'slowlog', title: 'Slow log', Content: SlowlogPage },
   { id: 'clients', title: 'Clients', Content: ClientsPage },
 ] as const;
+/** It is listed among the tools, and has no shortcut. */
+const METRICS_PAGE = { id: 'metrics', title: 'Metrics', Content: MetricsPage } as const;
 
 const SHORTCUTS = {
   ...Object.fromEntries(PAGES.map(({ id }, i) => [i + 1, () => location.assign(`#/${id}`)])),
@@ -61,7 +64,7 @@ function Sidebar({ current }: { current: string }) {
         ))}
       </nav>
       <nav aria-label="Tools" class="tools">
-        <a href="metrics">
+        <a href="#/metrics" aria-current={current === METRICS_PAGE.id ? 'page' : undefined}>
           <Icon name="metrics" />
           Metrics
         </a>
@@ -74,7 +77,7 @@ function Sidebar({ current }: { current: string }) {
           Theme<kbd>T</kbd>
         </button>
         {login && (
-          <button type="button" onClick={() => switchLogin(null)}>
+          <button type="button" onClick={signOut}>
             <Icon name="signOut" />
             Sign out {login.user}
           </button>
@@ -105,7 +108,8 @@ function DisconnectedBanner({ status, updatedAt }: Cluster) {
 
 function App() {
   const [pageId] = useRoute();
-  const { id, title, Content } = PAGES.find((page) => page.id === pageId) ?? PAGES[0];
+  const { id, title, Content } =
+    [...PAGES, METRICS_PAGE].find((page) => page.id === pageId) ?? PAGES[0];
   const { data: cluster, error } = useCluster();
   const { name = 'rkv', health = 'connecting' } = cluster?.status.cluster ?? {};
   useShortcuts(SHORTCUTS);

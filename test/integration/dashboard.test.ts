@@ -1,6 +1,6 @@
 /** Drives the dashboard in Chromium. The tests share one cluster and run in order. */
 import { execFileSync } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
@@ -53,7 +53,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       // Without a GPU, Chromium would emulate one, which costs more than drawing in software.
       args: ['--disable-gpu', '--host-resolver-rules=MAP proxy.test 127.0.0.1'],
     });
-    page = await browser.newPage({ colorScheme: 'dark' });
+    page = await (await browser.newContext({ colorScheme: 'dark' })).newPage();
     page.setDefaultTimeout(WAIT.timeout);
     page.on('pageerror', (error) => problems.push(error.message));
     page.on('console', (message) => {
@@ -471,8 +471,40 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await page.getByLabel('Password').fill('sésame');
     await button('Sign in').click();
     await row('Node 1').waitFor();
+  });
+
+  it('uses that login for the metrics and for a download', async () => {
+    await page.getByRole('link', { name: 'Metrics' }).click();
+    await region('Prometheus metrics').getByText('# TYPE rkv_').waitFor();
+    await page.getByRole('link', { name: 'Keys' }).click();
+    await openKey('large');
+    const [file] = await Promise.all([page.waitForEvent('download'), button('Download').click()]);
+    expect(file.suggestedFilename()).toBe('large');
+    expect(await readFile(await file.path(), 'utf8')).toBe('x'.repeat(132 * 1024));
+    await page.getByRole('link', { name: 'Overview' }).click();
+  });
+
+  it('never makes the browser ask for a password, which it would keep', async () => {
+    // This context answers any prompt, as the administrator would.
+    const httpCredentials = { username: 'admin', password: 'sésame' };
+    const context = await browser.newContext({ httpCredentials });
+    onTestFinished(() => context.close());
+    const tab = await context.newPage();
+    for (const path of ['metrics', 'v1/kv/large'])
+      expect((await tab.goto(url + path))?.status(), path).toBe(401);
+    // Without TLS, a browser sends no Fetch Metadata to a host other than loopback.
+    const remote = await tab.goto(`${url.replace('127.0.0.1', 'proxy.test')}metrics`);
+    expect(remote?.status()).toBe(401);
+    await tab.goto(url);
+    await tab.getByRole('button', { name: 'Sign in' }).waitFor();
+  });
+
+  it('signs out of every tab', async () => {
+    const [copy] = await Promise.all([page.waitForEvent('popup'), page.evaluate('open(location)')]);
+    onTestFinished(() => copy.close());
+    await copy.getByRole('button', { name: 'Sign out admin' }).waitFor();
     await button('Sign out admin').click();
-    await button('Sign in').waitFor();
+    for (const tab of [page, copy]) await tab.getByRole('button', { name: 'Sign in' }).waitFor();
   });
 
   it('tells a user without the admin right which pages need it', async () => {

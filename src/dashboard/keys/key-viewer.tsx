@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BytesPreview, KeyDetails } from '../../api/key-details.js';
-import { request } from '../api.js';
+import { download, request } from '../api.js';
 import {
   Button,
   EmptyState,
@@ -106,6 +106,13 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
   );
   useWatch(`key=${percentEncode(name)}&database=${database}`, refresh);
 
+  const [downloadError, setDownloadError] = useState<Error | null>(null);
+
+  function save(): void {
+    setDownloadError(null);
+    download(keyPath({ database, name }), toDisplay(name)).catch(setDownloadError);
+  }
+
   function renderKey(details: KeyDetails & KeyVersion) {
     const { type, revision, storedBytes, ttlMs, contents } = details;
     const view = VALUE_VIEWS[type];
@@ -115,11 +122,7 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
         <header>
           <h2 class="mono">{toDisplay(name)}</h2>
           <div class="actions">
-            {value && (
-              <a class="button" href={`v1/${keyPath(details)}`} download>
-                Download
-              </a>
-            )}
+            {value && <Button onClick={save}>Download</Button>}
             {value && value.length === contents?.length && (
               <Button onClick={() => openDialog(<EditDialog target={details} value={value} />)}>
                 Edit
@@ -160,7 +163,7 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
           It was deleted or has expired.
         </EmptyState>
       ) : (
-        <ErrorBanner error={error} />
+        <ErrorBanner error={error ?? downloadError} />
       )}
       {data && !isMissing && renderKey(data)}
       {!data && !error && <Loading />}

@@ -56,12 +56,7 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
       const denial = refusal ?? checkRule(caller, rule, name);
       if (rule !== 'user' && denial !== null)
         auth.audit(caller, address, `${method} ${url}`, denial);
-      // The dashboard has its own login form, and a challenge would open the browser's as well.
-      if (
-        denial?.code === 'UNAUTHENTICATED' &&
-        !bearerToken &&
-        headers['x-requested-with'] === undefined
-      )
+      if (denial?.code === 'UNAUTHENTICATED' && !bearerToken && !isFromBrowser(headers))
         reply.header('www-authenticate', 'Basic realm="rkv", charset="UTF-8"');
       request.caller = caller;
       request.peer = address;
@@ -84,6 +79,18 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
     done(denial ?? undefined);
   });
 }
+
+/**
+ * A browser must never get a Basic challenge. It would prompt for a password, and add that to every
+ * request to this node until it exits. The dashboard's "Sign out" cannot make it forget one.
+ *
+ * Browsers send Fetch Metadata only to HTTPS and loopback addresses. Elsewhere, a navigation has
+ * `Upgrade-Insecure-Requests`, and the dashboard's requests have `X-Requested-With`.
+ */
+const isFromBrowser = (headers: IncomingHttpHeaders): boolean =>
+  'sec-fetch-site' in headers ||
+  'upgrade-insecure-requests' in headers ||
+  'x-requested-with' in headers;
 
 /**
  * A token holds the same as Basic credentials. Unlike those, a browser never adds it by itself, and a
