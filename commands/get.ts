@@ -47,7 +47,7 @@ export default class Get extends DataCommand<typeof Get> {
         else this.note('not found');
         return;
       }
-      const value = printable(found.value, this.hex);
+      const value = printable(found.value, this.byteStyle, true);
       await this.print(
         {
           ...valueJson(key, found),

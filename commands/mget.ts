@@ -28,7 +28,7 @@ export default class Mget extends DataCommand<typeof Mget> {
           return value === null ? notFoundJson(key) : valueJson(key, value);
         }),
       },
-      { text: () => formatRecords(found, { keysOnly: false, hex: this.hex, end: '\n' }) },
+      { text: () => formatRecords(found, { keysOnly: false, style: this.byteStyle, end: '\n' }) },
     );
   }
 }

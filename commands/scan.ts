@@ -58,7 +58,7 @@ export default class Scan extends DataCommand<typeof Scan> {
       if (this.format === 'json') await printJson(pages, keysOnly);
       else if (this.format === 'yaml') await this.#printYaml(pages, keysOnly);
       else {
-        const view = { keysOnly, hex: this.hex, end: print0 ? '\0' : '\n' };
+        const view = { keysOnly, style: this.byteStyle, end: print0 ? '\0' : '\n' };
         const { cursor, hasNonStringKeys } = await printRecords(pages, view);
         // With --limit, scripts read the cursor from stderr, so print nothing else there.
         if (limit !== undefined) {

@@ -64,7 +64,7 @@ export default class SetCommand extends DataCommand<typeof SetCommand> {
       text: () => {
         if (!flags['get-old']) return result.applied ? 'OK' : '';
         if (previous === null) return '';
-        return Buffer.concat([printable(previous, this.hex), Buffer.from('\n')]);
+        return Buffer.concat([printable(previous, this.byteStyle, true), Buffer.from('\n')]);
       },
     });
   }

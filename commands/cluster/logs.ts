@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
-import { writeStdout } from '../../src/cli/output.js';
+import { writeText } from '../../src/cli/output.js';
 
 export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
   static override summary = 'Print the logs of a local cluster';
@@ -21,7 +21,7 @@ export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
     // A label would make the line invalid JSON, and JSON lines already identify their node.
     const omitLabel = sources.length === 1 || this.structured;
     const write = (label: string, line: string): Promise<void> =>
-      writeStdout(omitLabel ? `${line}\n` : `${label} | ${line}\n`);
+      writeText(omitLabel ? `${line}\n` : `${label} | ${line}\n`);
     await printLogs(sources, write, this.flags.follow === true);
   }
 }

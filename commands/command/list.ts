@@ -1,5 +1,4 @@
 import type { LongCommandStatus } from '../../src/api/status.js';
-import { oneLine } from '../../src/cli/bytes.js';
 import { ClientCommand } from '../../src/cli/client-command.js';
 import { formatDuration } from '../../src/cli/status-view.js';
 import { type Cell, table } from '../../src/cli/table.js';
@@ -10,7 +9,7 @@ const row = ({ key, keyBase64, ...command }: LongCommandStatus): Cell[] => [
   command.id,
   command.node,
   command.name,
-  key === undefined ? keyBase64 && `base64 ${keyBase64}` : oneLine(key),
+  key ?? (keyBase64 && `base64 ${keyBase64}`),
   command.user,
   command.script?.slice(0, 8),
   command.phase,

@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
-import { writeStdout } from '../../src/cli/output.js';
+import { writeJson, writeText } from '../../src/cli/output.js';
 
 export default class WalDump extends BaseCommand<typeof WalDump> {
   static override summary = 'Print the write-ahead log of a stopped node';
@@ -22,7 +22,7 @@ export default class WalDump extends BaseCommand<typeof WalDump> {
         const { segment, offset, sequence, kind, group, replica, text } = line;
         const owner = group === null ? '' : `group ${group} replica ${replica} `;
         const plain = `${segment}:${offset} #${sequence} ${kind} ${owner}${text}`.trimEnd();
-        await writeStdout(`${this.structured ? JSON.stringify(line) : plain}\n`);
+        await (this.structured ? writeJson(`${JSON.stringify(line)}\n`) : writeText(`${plain}\n`));
       }
     } catch (error) {
       throw walReadError(error, this.args.dir);

@@ -6,9 +6,11 @@
 import { Command, Flags, type Interfaces } from '@oclif/core';
 import { type ErrorCode, RkvError } from '../common/errors.js';
 import { normalizeBooleanFlags } from './argv.js';
+import type { ByteStyle } from './bytes.js';
 import {
   OUTPUT_FORMATS,
   type OutputFormat,
+  printJsonToStderr,
   printToStderr,
   render,
   type Views,
@@ -85,6 +87,12 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     return this.format === 'json' || this.format === 'yaml';
   }
 
+  /** A pipe and `-o raw` get the stored bytes. A terminal must not, since they could control it. */
+  protected get byteStyle(): ByteStyle {
+    if ((this.flags as { readonly hex?: boolean }).hex) return 'hex';
+    return process.stdout.isTTY && this.format !== 'raw' ? 'escaped' : 'exact';
+  }
+
   /** Prints a result: `value` for JSON and YAML, one of `views` for the other formats. */
   protected async print(value: unknown, views: Views = {}): Promise<void> {
     const { format } = this;
@@ -109,9 +117,8 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
    * @param code - The code of the error that caused the warning, if any.
    */
   override warn(message: string, code: ErrorCode | null = null): string {
-    printToStderr(
-      this.structured ? JSON.stringify({ warning: { code, message } }) : `warning: ${message}`,
-    );
+    if (this.structured) printJsonToStderr({ warning: { code, message } });
+    else printToStderr(`warning: ${message}`);
     return message;
   }
 

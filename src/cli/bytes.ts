@@ -5,6 +5,7 @@
 
 import { asBuffer } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
+import { escapeBytes } from '../common/escape.js';
 
 /** Decodes a command-line argument as UTF-8 or hex. Throws `USAGE` if it is malformed. */
 export function parseBytesArg(arg: string, hex: boolean, label: string): Buffer {
@@ -24,11 +25,17 @@ export function parseBytesArg(arg: string, hex: boolean, label: string): Buffer 
   return Buffer.from(arg, 'hex');
 }
 
-/** Encodes a key or value for plain-text output. */
-export const printable = (bytes: Uint8Array, hex: boolean): Buffer =>
-  hex ? Buffer.from(asBuffer(bytes).toString('hex'), 'latin1') : asBuffer(bytes);
+/** How plain-text output shows keys and values. */
+export type ByteStyle = 'exact' | 'escaped' | 'hex';
 
 /**
- * Collapses control characters and whitespace, so that untrusted text is safe to print on one line.
+ * Encodes a key or value for plain-text output.
+ *
+ * @param keepLayout - Whether line feeds and tabs stay, because the value is printed alone.
  */
-export const oneLine = (text: string): string => text.replace(/[\p{Cc}\s]+/gu, ' ').trim();
+export function printable(bytes: Uint8Array, style: ByteStyle, keepLayout = false): Buffer {
+  if (style === 'exact') return asBuffer(bytes);
+  return Buffer.from(
+    style === 'hex' ? asBuffer(bytes).toString('hex') : escapeBytes(bytes, { keepLayout }),
+  );
+}

@@ -5,6 +5,7 @@ import {
   startTemporaryCluster,
   type TemporaryClusterOptions,
 } from '../launcher/temporary-cluster.js';
+import { printToStderr } from './output.js';
 import {
   isDeliveredByTerminal,
   reportSpawnError,
@@ -42,9 +43,7 @@ export async function clusterRun(
     }
     await cluster.stop({ keepLogs: code !== 0 });
     if (code !== 0) {
-      process.stderr.write(
-        `rkv: '${command}' exited with ${code}; node logs are in ${cluster.logDir}\n`,
-      );
+      printToStderr(`rkv: '${command}' exited with ${code}; node logs are in ${cluster.logDir}`);
     }
     return code;
   } catch (error) {

@@ -1,7 +1,8 @@
 /** The output of `rkv backup list --key` and `--prefix`. */
-import { isUtf8 } from 'node:buffer';
+
 import { bytesField } from '../api/kv-json.js';
 import { type ByteKey, fromByteKey } from '../common/bytes.js';
+import { escapeBytes } from '../common/escape.js';
 import { NONE, TYPE_NAMES } from '../kv/handler/txn.js';
 import type { Gap, HistoryQuery, KeyChange, KeyHistory } from '../tools/archive/key-history.js';
 import { formatPointId } from '../tools/archive/point-id.js';
@@ -33,7 +34,7 @@ export const historySummary = (archive: string, history: KeyHistory) => ({
 /** Returns a key as text, or null if it is binary or could control the terminal. */
 function toText(key: ByteKey): string | null {
   const bytes = Buffer.from(fromByteKey(key));
-  return isUtf8(bytes) && !/\p{C}/u.test(bytes.toString()) ? bytes.toString() : null;
+  return escapeBytes(bytes) === bytes.toString() ? bytes.toString() : null;
 }
 
 const toHex = (key: ByteKey): string => Buffer.from(fromByteKey(key)).toString('hex');

@@ -1,14 +1,30 @@
+/** Writes results and messages, so that the users' text in them cannot control a terminal. */
+import { escapeBytes, escapeJson, escapeText } from '../common/escape.js';
+import { redact } from './redact.js';
+
 /** Erases a terminal's current line. */
 export const CLEAR_LINE = '\r\x1b[K';
 
 /** Overwrites the current line. Truncates the text, because a wrapped line could not be erased. */
 export function drawStatusLine(text: string): void {
-  process.stderr.write(CLEAR_LINE + text.slice(0, (process.stderr.columns || 80) - 1));
+  process.stderr.write(
+    CLEAR_LINE + escapeText(redact(text)).slice(0, (process.stderr.columns || 80) - 1),
+  );
 }
 
-/** Prints a line to stderr, in place of any status line. */
+/** Prints a line to stderr, in place of any status line. Hides the passwords of URLs. */
 export function printToStderr(line: string): void {
-  process.stderr.write(`${process.stderr.isTTY ? CLEAR_LINE : ''}${line}\n`);
+  const text = escapeText(redact(line), { keepLayout: true });
+  process.stderr.write(`${process.stderr.isTTY ? CLEAR_LINE : ''}${text}\n`);
+}
+
+/** Like `printToStderr`, for one line of JSON. */
+export function printJsonToStderr(value: unknown): void {
+  const hide = (_name: string, field: unknown) =>
+    typeof field === 'string' ? redact(field) : field;
+  process.stderr.write(
+    `${process.stderr.isTTY ? CLEAR_LINE : ''}${escapeJson(JSON.stringify(value, hide))}\n`,
+  );
 }
 
 /** The values of `--output`. */
@@ -28,38 +44,45 @@ export interface Views {
 }
 
 /** Quotes for YAML 1.1, which most parsers implement: there a bare `no` is false and 1:30 is 90. */
-async function toYaml(value: unknown): Promise<string> {
+async function toYaml(value: unknown, isTerminal: boolean): Promise<string> {
   const { stringify } = (await import('yaml')).default;
-  return stringify(value, { compat: 'yaml-1.1' });
+  const yaml = stringify(value, { compat: 'yaml-1.1' });
+  if (!isTerminal || escapeText(yaml, { keepLayout: true }) === yaml) return yaml;
+  // Only double-quoted strings have escapes, which include those of JSON.
+  return escapeJson(stringify(value, { defaultStringType: 'QUOTE_DOUBLE' }));
 }
 
 const toJson = (value: unknown, isTerminal: boolean): string =>
-  `${JSON.stringify(value, null, isTerminal ? 2 : undefined)}\n`;
+  `${isTerminal ? escapeJson(JSON.stringify(value, null, 2)) : JSON.stringify(value)}\n`;
 
 const withNewline = (view: string | Uint8Array): string | Uint8Array =>
   typeof view === 'string' && view !== '' && !view.endsWith('\n') ? `${view}\n` : view;
 
-/** Renders a result in the requested format, falling back to JSON. */
+/** Renders a result in the requested format, falling back to JSON. Only `raw` reaches a terminal unescaped. */
 export async function render(
   value: unknown,
   views: Views,
   format: OutputFormat | undefined,
   isTerminal: boolean,
 ): Promise<string | Uint8Array> {
+  const show = (view: string | Uint8Array) =>
+    isTerminal
+      ? escapeBytes(Buffer.from(withNewline(view)), { keepLayout: true })
+      : withNewline(view);
   switch (format) {
     case 'json':
       return toJson(value, isTerminal);
     case 'yaml':
-      return toYaml(value);
+      return toYaml(value, isTerminal);
     case 'raw':
       return views.raw?.() ?? withNewline(views.text?.() ?? toJson(value, false));
     case 'table': {
       const view = views.table ?? views.text;
-      return view === undefined ? toJson(value, true) : withNewline(view());
+      return view === undefined ? toJson(value, true) : show(view());
     }
     case undefined:
-      if (views.text !== undefined) return withNewline(views.text());
-      if (isTerminal && views.table !== undefined) return withNewline(views.table());
+      if (views.text !== undefined) return show(views.text());
+      if (isTerminal && views.table !== undefined) return show(views.table());
       return toJson(value, isTerminal);
   }
 }
@@ -76,3 +99,11 @@ export async function writeStdout(chunk: string | Uint8Array): Promise<void> {
     });
   });
 }
+
+/** Like `writeStdout`, for JSON or a piece of it that ends between two strings. */
+export const writeJson = (json: string): Promise<void> =>
+  writeStdout(process.stdout.isTTY ? escapeJson(json) : json);
+
+/** Like `writeStdout`, for lines that may quote users' text. */
+export const writeText = (text: string): Promise<void> =>
+  writeStdout(process.stdout.isTTY ? escapeText(text, { keepLayout: true }) : text);

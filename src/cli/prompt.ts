@@ -1,6 +1,7 @@
 /** Interactive prompts. They are written to stderr, because stdout is reserved for results. */
 import { createInterface } from 'node:readline';
 import { RkvError } from '../common/errors.js';
+import { escapeText } from '../common/escape.js';
 
 const EXIT_INTERRUPTED = 130;
 
@@ -46,7 +47,7 @@ export async function askToConfirm(
   question: string,
   { consequence, flag }: { readonly consequence: string; readonly flag: string },
 ): Promise<string> {
-  if (canPrompt()) return prompt(question);
+  if (canPrompt()) return prompt(escapeText(question, { keepLayout: true }));
   throw new RkvError('USAGE', `${consequence}, and there is no terminal to ask on`, {
     hint: `confirm it with ${flag}`,
   });

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { bulk, isArrayReply, type Reply, replyError, toPairs } from '../api/reply.js';
 import { asBuffer } from '../common/bytes.js';
 import { formatDouble } from '../common/double.js';
-import { printable } from './bytes.js';
+import { type ByteStyle, printable } from './bytes.js';
 
 const TAB = bulk('\t');
 const NEWLINE = bulk('\n');
@@ -40,18 +40,18 @@ export function replyJson(reply: Reply): unknown {
 }
 
 /** Flattens a reply into the fields of one line. Nil is an empty field. */
-function fields(reply: Reply, hex: boolean): Buffer[] {
-  if (reply instanceof Uint8Array) return [printable(reply, hex)];
+function fields(reply: Reply, style: ByteStyle): Buffer[] {
+  if (reply instanceof Uint8Array) return [printable(reply, style)];
   if (typeof reply !== 'object' || reply === null) return [bulk(String(reply ?? ''))];
   if ('text' in reply) return [bulk(reply.text)];
   if ('value' in reply) return [bulk(formatDouble(reply.value))];
-  return (itemsOf(reply) ?? [null]).flatMap((item) => fields(item, hex));
+  return (itemsOf(reply) ?? [null]).flatMap((item) => fields(item, style));
 }
 
-const toLines = (items: readonly Reply[], hex: boolean): Buffer =>
+const toLines = (items: readonly Reply[], style: ByteStyle): Buffer =>
   Buffer.concat(
     items.flatMap((item) => [
-      ...fields(item, hex).flatMap((field, i) => (i === 0 ? [field] : [TAB, field])),
+      ...fields(item, style).flatMap((field, i) => (i === 0 ? [field] : [TAB, field])),
       NEWLINE,
     ]),
   );
@@ -67,13 +67,14 @@ function splitRecords(item: Reply): readonly Reply[] {
 }
 
 /** One line per item, with nested items separated by tabs. A list of maps within a map has a line for each. */
-export function replyText(reply: Reply, hex: boolean): Buffer {
+export function replyText(reply: Reply, style: ByteStyle): Buffer {
+  if (reply instanceof Uint8Array) return Buffer.concat([printable(reply, style, true), NEWLINE]);
   const items = itemsOf(reply) ?? [reply];
-  return toLines(isMap(reply) ? items.flatMap(splitRecords) : items, hex);
+  return toLines(isMap(reply) ? items.flatMap(splitRecords) : items, style);
 }
 
 /** Exactly one line per item. A single value has no trailing newline. */
-export function replyRaw(reply: Reply, hex: boolean): Buffer {
+export function replyRaw(reply: Reply, style: ByteStyle): Buffer {
   const items = itemsOf(reply);
-  return items === null ? Buffer.concat(fields(reply, hex)) : toLines(items, hex);
+  return items === null ? Buffer.concat(fields(reply, style)) : toLines(items, style);
 }

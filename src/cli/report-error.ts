@@ -2,7 +2,8 @@
 
 import { type ErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import { nearestName } from '../config/suggest.js';
-import { oneLine } from './bytes.js';
+import { printJsonToStderr, printToStderr } from './output.js';
+import { redact } from './redact.js';
 
 /** The fields of oclif's errors that this module uses. */
 interface OclifError {
@@ -22,6 +23,8 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
   NOT_READY: 'rkv status',
   OUTCOME_UNKNOWN: 'read the key to check whether the write was applied',
 };
+
+const oneLine = (text: string): string => redact(text).replace(/\s+/g, ' ').trim();
 
 export function errorObject(error: RkvError) {
   return {
@@ -101,7 +104,12 @@ export function toCliError(thrown: unknown, commands: readonly string[] = []): R
   }
   const oclifError = thrown as OclifError;
   if (!(thrown instanceof Error) || oclifError.oclif === undefined) return toRkvError(thrown);
-  const message = oneLine(unwrapOclifMessage(oclifError.message));
+  // The value of an unknown flag, such as --password=secret, has no bearing on the error.
+  const withoutValues = (oclifError.flags ?? []).reduce(
+    (text, flag) => text.replaceAll(flag, () => flag.replace(/=.*/s, '')),
+    oclifError.message,
+  );
+  const message = oneLine(unwrapOclifMessage(withoutValues));
   const hint = suggestFlag(oclifError);
   return (
     unknownCommandError(message, commands) ??
@@ -128,9 +136,10 @@ export function reportError(thrown: unknown, json: boolean, commands?: readonly 
   const oclifError = thrown as Partial<OclifError> | null;
   if (oclifError?.code === 'EEXIT') return oclifError.oclif?.exit ?? 0;
   const error = toCliError(thrown, commands);
-  process.stderr.write(`${json ? JSON.stringify(errorObject(error)) : errorLine(error)}\n`);
+  if (json) printJsonToStderr(errorObject(error));
+  else printToStderr(errorLine(error));
   if (error.code === 'INTERNAL' && process.env.RKV_DEBUG && error.cause instanceof Error) {
-    process.stderr.write(`${error.cause.stack ?? ''}\n`);
+    printToStderr(error.cause.stack ?? '');
   }
   return error.exitCode;
 }

@@ -8,6 +8,7 @@ import { type Lock, type LockOptions, lockLost, stopGraceMs } from '../client/lo
 import { HAS_POSIX_SIGNALS, KILL_SESSION_SCRIPT, listProcesses } from '../common/platform.js';
 import { onSignals, signalExitCode, TERMINATION_SIGNALS } from '../common/process.js';
 import { JobObject } from '../common/win32.js';
+import { printToStderr } from './output.js';
 import { reportSpawnError, spawnCommand, waitForExit } from './subprocess.js';
 
 const POLL_MS = 20;
@@ -54,7 +55,7 @@ class SessionTree implements ProcessTree {
   /** Starts the command with this process's standard streams. Call `detach` afterwards. */
   constructor(command: string, args: readonly string[], env: NodeJS.ProcessEnv) {
     this.#watchdog.on('error', () => {
-      process.stderr.write(`rkv: cannot run /bin/sh; '${command}' will survive if rkv is killed\n`);
+      printToStderr(`rkv: cannot run /bin/sh; '${command}' will survive if rkv is killed`);
     });
     this.#watchdog.stdin.on('error', () => undefined);
     this.exited = this.#run(command, args, env).catch((error) => reportSpawnError(command, error));
@@ -198,8 +199,6 @@ async function waitForTree(tree: ProcessTree, interrupted: AbortSignal): Promise
 /** Returns false if the lock turns out to be lost. An outage does not hide the command's status. */
 const release = (lock: Lock): Promise<boolean> =>
   lock.release().catch(({ message }: Error) => {
-    process.stderr.write(
-      `rkv: cannot release lock '${lock.name}', so it will expire: ${message}\n`,
-    );
+    printToStderr(`rkv: cannot release lock '${lock.name}', so it will expire: ${message}`);
     return true;
   });

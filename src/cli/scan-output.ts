@@ -2,27 +2,27 @@
 
 import { encodeCursor, scanItemJson } from '../api/kv-json.js';
 import type { KeyValue, Page } from '../client/types.js';
-import { printable } from './bytes.js';
-import { writeStdout } from './output.js';
+import { type ByteStyle, printable } from './bytes.js';
+import { writeJson, writeStdout } from './output.js';
 
 export interface ScanView {
   readonly keysOnly: boolean;
-  readonly hex: boolean;
+  readonly style: ByteStyle;
   /** Record terminator: newline, or NUL for `-0`. */
   readonly end: string;
 }
 
 const TAB = Buffer.from('\t');
 
-const displayValue = ({ type, value }: KeyValue, hex: boolean): Buffer =>
-  type === 'string' ? printable(value, hex) : Buffer.from(`(${type})`);
+const displayValue = ({ type, value }: KeyValue, style: ByteStyle): Buffer =>
+  type === 'string' ? printable(value, style) : Buffer.from(`(${type})`);
 
 export function formatRecords(items: readonly KeyValue[], view: ScanView): Buffer {
   const end = Buffer.from(view.end, 'latin1');
   const chunks: Buffer[] = [];
   for (const item of items) {
-    chunks.push(printable(item.key, view.hex));
-    if (!view.keysOnly) chunks.push(TAB, displayValue(item, view.hex));
+    chunks.push(printable(item.key, view.style));
+    if (!view.keysOnly) chunks.push(TAB, displayValue(item, view.style));
     chunks.push(end);
   }
   return Buffer.concat(chunks);
@@ -63,8 +63,8 @@ export async function printJson(pages: AsyncIterable<Page>, keysOnly: boolean): 
       first = false;
     }
     cursor = page.cursor === null ? null : encodeCursor(page.cursor);
-    await writeStdout(text);
+    await writeJson(text);
     text = '';
   }
-  await writeStdout(`${text}],"cursor":${JSON.stringify(cursor)}}\n`);
+  await writeJson(`${text}],"cursor":${JSON.stringify(cursor)}}\n`);
 }

@@ -12,7 +12,7 @@ import type {
 } from '../api/status.js';
 import { describeApplyFailure, FINDING_SEVERITY, hasReport, isCritical } from '../api/status.js';
 import { ERRORS, toRkvError } from '../common/errors.js';
-import { oneLine } from './bytes.js';
+import { escapeText } from '../common/escape.js';
 import { type Cell, table, tableOf } from './table.js';
 
 const KIB = 1024;
@@ -229,7 +229,7 @@ function indexLines(indexes: readonly IndexStatus[]): string[] {
 }
 
 const hotKeyName = (hot: HotKey): string =>
-  'key' in hot ? oneLine(hot.key) : `base64 ${hot.keyBase64}`;
+  'key' in hot ? escapeText(hot.key) : `base64 ${hot.keyBase64}`;
 
 /** Lists the hot keys of each shard. Returns null if there are none. */
 export function hotKeysTable(shards: readonly ShardStatus[]): string | null {

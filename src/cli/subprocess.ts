@@ -4,6 +4,7 @@ import type { ChildProcess, spawn } from 'node:child_process';
 import crossSpawn from 'cross-spawn';
 import { HAS_POSIX_SIGNALS, isInForeground } from '../common/platform.js';
 import { signalExitCode } from '../common/process.js';
+import { printToStderr } from './output.js';
 
 /** Like Node's `spawn`, but also runs the batch files of Windows, such as npm.cmd. */
 export const spawnCommand = crossSpawn as typeof spawn;
@@ -41,6 +42,6 @@ export const isDeliveredByTerminal = (signal: unknown, { pid }: ChildProcess): b
 export function reportSpawnError(command: string, error: unknown): number {
   const { code } = error as NodeJS.ErrnoException;
   const isMissing = code === 'ENOENT';
-  process.stderr.write(`rkv: cannot run '${command}': ${isMissing ? 'not found' : code}\n`);
+  printToStderr(`rkv: cannot run '${command}': ${isMissing ? 'not found' : code}`);
   return isMissing ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE;
 }

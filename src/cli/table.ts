@@ -1,8 +1,6 @@
 /** Renders borderless tables with two spaces between columns. */
 import CliTable from 'cli-table3';
-
-const colorEnabled = (): boolean =>
-  process.stdout.isTTY === true && !process.env.NO_COLOR && process.env.TERM !== 'dumb';
+import { escapeText } from '../common/escape.js';
 
 const NO_BORDERS = {
   ...Object.fromEntries(Object.keys(new CliTable().options.chars).map((name) => [name, ''])),
@@ -22,7 +20,7 @@ function layOut(head: readonly string[], rows: string[][], colWidths: number[]) 
     style: {
       'padding-left': 0,
       'padding-right': 0,
-      head: colorEnabled() ? ['bold'] : [],
+      head: [],
       border: [],
     },
   });
@@ -32,7 +30,7 @@ function layOut(head: readonly string[], rows: string[][], colWidths: number[]) 
 }
 
 export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const cells = rows.map((row) => row.map((cell) => String(cell ?? '-')));
+  const cells = rows.map((row) => row.map((cell) => escapeText(String(cell ?? '-'))));
   const blocks = Array.from({ length: Math.ceil(rows.length / ROWS_PER_BLOCK) || 1 }, (_, i) =>
     cells.slice(i * ROWS_PER_BLOCK, (i + 1) * ROWS_PER_BLOCK),
   );

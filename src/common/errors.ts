@@ -1,5 +1,7 @@
 /** The closed set of error codes. Codes and exit codes are stable API; messages are not. */
 
+import { redactUrls } from './redact.js';
+
 /**
  * What an error implies about the request.
  *
@@ -55,6 +57,7 @@ export const ERRORS = {
   TOO_LARGE: refused(2, 'the value would exceed the size limit'),
   NOT_FOUND: refused(1, 'no such key, shard, node, job or long command'),
   CONDITION_FALSE: refused(1, 'the condition was not met'),
+  WOULD_BLOCK: refused(1, 'a blocking command on a gRPC Session found no data; call Kv/Wait'),
   UNREACHABLE: transient(3, 'no endpoint could be reached'),
   TLS_FAILED: refused(4, 'a certificate was rejected, or only one side uses TLS'),
   NO_CLUSTER: refused(3, 'no such local cluster is running'),
@@ -132,7 +135,7 @@ export class RkvError extends Error {
   readonly details: ErrorDetails;
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    super(redactUrls(message), details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.details = details;
   }

@@ -13,13 +13,13 @@ const SEARCH = map(
 );
 
 it('prints each record of a list within a map on its own line', () => {
-  expect(String(replyText(SEARCH, false))).toBe(
+  expect(String(replyText(SEARCH, 'exact'))).toBe(
     'total\t2\nresults\tid\ta\tfields\tf\t1\nresults\tid\tb\ntags\tx\ty\n',
   );
 });
 
 it('keeps one line per item in the raw format, which scripts rely on', () => {
-  expect(String(replyRaw(SEARCH, false))).toBe(
+  expect(String(replyRaw(SEARCH, 'exact'))).toBe(
     'total\t2\nresults\tid\ta\tfields\tf\t1\tid\tb\ntags\tx\ty\n',
   );
 });

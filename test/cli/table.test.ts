@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
 import { table } from '../../src/cli/table.js';
 
-it('aligns by display width', () => {
+it('aligns by display width, and escapes control characters', () => {
   const rows = [
     ['日本', 1],
-    ['\x1b[31ma\x1b[0m', null],
+    ['\x1b\n', null],
   ];
   expect(table(['K', 'V'], rows).split('\n')).toEqual([
-    'K     V',
-    '日本  1',
-    '\x1b[31ma\x1b[0m     -',
+    'K         V',
+    '日本      1',
+    '\\x1b\\x0a  -',
   ]);
 });
 

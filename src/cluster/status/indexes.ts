@@ -1,10 +1,10 @@
 /** Reports on the local copies of secondary indexes, and combines the reports of all nodes. */
 
-import { isUtf8 } from 'node:buffer';
 import type { IndexStats } from '../../api/search.js';
 import type { IndexStatus } from '../../api/status.js';
 import { fromByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
+import { escapeBytes } from '../../common/escape.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import { META_GROUP } from '../../shard/ids.js';
 import type { IndexDefinition, IndexId } from '../../storage/store/index/types.js';
@@ -73,13 +73,8 @@ export function indexReporter(
 }
 
 /** An index's name as text. See `IndexStatus.name`. */
-export function displayName({ name }: IndexDefinition): string {
-  const bytes = fromByteKey(name);
-  const hexEscape = (char: string) => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  return isUtf8(bytes) && !/[\p{Cc}\\]/u.test(bytes.toString())
-    ? bytes.toString()
-    : name.replace(/[^ -[\]-~]/g, hexEscape);
-}
+export const displayName = ({ name }: IndexDefinition): string =>
+  escapeBytes(fromByteKey(name), { backslashes: true });
 
 const readyFraction = ({ readyBuckets, buckets }: IndexStats): number => readyBuckets / buckets;
 

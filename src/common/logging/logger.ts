@@ -1,5 +1,8 @@
 /** Structured, non-blocking logging to stderr, as JSON lines or in a human-readable format. */
+
 import { type Logger as PinoLogger, pino } from 'pino';
+import { escapeJson, escapeText } from '../escape.js';
+import { redactUrls } from '../redact.js';
 import { createLogSink, type LogSink } from './log-sink.js';
 
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent';
@@ -44,14 +47,17 @@ const LEVELS: Readonly<Record<number, string>> = {
 export function createLog(options: LogOptions, sink = createLogSink(describeDropped)): Log {
   const pretty =
     options.format === 'pretty' || (options.format === 'auto' && process.stderr.isTTY === true);
-  const stream = { write: (line: string) => sink.write(pretty ? prettify(line) : line) };
+  const write = (json: string) => {
+    const line = redactUrls(json);
+    return sink.write(pretty ? prettify(line) : escapeJson(line));
+  };
   const logger: PinoLogger = pino(
     {
       level: options.level,
       base: options.fields ?? {},
       timestamp: () => `,"time":"${new Date().toISOString()}"`,
     },
-    stream,
+    { write },
   );
   return { logger, sink };
 }
@@ -76,11 +82,11 @@ function prettify(line: string): string {
   const { level, time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
   const pairs = Object.entries(fields).map(([name, value]) => {
     const plain = typeof value === 'number' || typeof value === 'boolean';
-    return `${name}=${plain ? value : JSON.stringify(value)}`;
+    return `${name}=${plain ? value : escapeJson(JSON.stringify(value))}`;
   });
   const clock = String(time).slice(11, 23);
   // A message can quote client input, which must not forge a line or control the terminal.
-  const message = String(msg).replace(/\p{Cc}/gu, ' ');
+  const message = escapeText(String(msg));
   const prefix = `${clock} ${(LEVELS[level as number] ?? String(level)).padEnd(5)} ${message}`;
   return `${pairs.length === 0 ? prefix : `${prefix}  ${pairs.join(' ')}`}\n`;
 }

@@ -2,7 +2,7 @@
  * `rkv slowlog` and `rkv client` for the whole cluster. Each node filters, sorts and limits
  * its own rows, and the node that received the request merges them.
  */
-import { isUtf8 } from 'node:buffer';
+
 import {
   CLIENT_ORDERS,
   CLIENT_TYPES,
@@ -24,6 +24,7 @@ import type { ClusterContext } from '../../cluster/context.js';
 import { allNodes, fanOut } from '../../cluster/peers/fan-out.js';
 import type { Messenger, RemoteCall } from '../../cluster/peers/messenger.js';
 import { RkvError } from '../../common/errors.js';
+import { escapeBytes } from '../../common/escape.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { stripPort } from '../../common/logging/rate-limited-log.js';
 import type { RedisDiagnostics } from '../../server/admin.js';
@@ -265,11 +266,6 @@ function slowestByPhase(entries: readonly SlowlogEntry[]): SlowlogEntry[] {
     });
 }
 
-/** Makes latin1-encoded bytes safe for a terminal. JSON alone leaves C1 and bidi controls intact. */
-function escapeToken(token: string): string {
-  const bytes = Buffer.from(token, 'latin1');
-  const toHex = (run: Buffer) => run.toString('hex').replace(/../g, '\\x$&');
-  return isUtf8(bytes)
-    ? bytes.toString().replace(/[\p{C}\p{Zl}\p{Zp}\\]+/gu, (run) => toHex(Buffer.from(run)))
-    : token.replace(/[^ -~]+|\\/g, (run) => toHex(Buffer.from(run, 'latin1')));
-}
+/** Makes latin1-encoded bytes safe for a terminal. */
+const escapeToken = (token: string): string =>
+  escapeBytes(Buffer.from(token, 'latin1'), { backslashes: true });

@@ -65,6 +65,16 @@ export function parseRedisUrl(text: string): RedisUrl {
   } catch {
     // The parser's error would repeat the URL, which may contain a password.
   }
+  // The first three end the host for a URL parser, and a percent sign starts an escape.
+  const [, password = ''] = /^rediss?:\/\/[^:/]*:(.*)@/is.exec(text) ?? [];
+  if (/[#/?]|%(?![0-9a-f]{2})/i.test(password))
+    throw new RkvError(
+      'USAGE',
+      'the password in --from has one of # / ? %, which a URL must encode',
+      {
+        hint: 'pass it in RKV_FROM_PASSWORD instead, or write them as %23, %2F, %3F and %25',
+      },
+    );
   throw new RkvError('USAGE', '--from must have the form redis[s]://[user@]host[:port][/database]');
 }
 
