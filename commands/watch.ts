@@ -5,17 +5,19 @@ import { dataFlags, parseKeyArg } from '../src/cli/data-command.js';
 import { runUntilSignal } from '../src/cli/exit.js';
 import { writeStdout } from '../src/cli/output.js';
 import { takeCommandLine } from '../src/cli/subprocess.js';
-import { formatEvent, runForEvent } from '../src/cli/watch-output.js';
+import { formatEvent, runForEvent, withValue } from '../src/cli/watch-output.js';
 import type { Client } from '../src/client/client.js';
 import type { WatchEvent, WatchOptions } from '../src/client/types.js';
+import { withResumeToken } from '../src/common/errors.js';
 
 export default class Watch extends ClientCommand<typeof Watch> {
   static override summary = 'Print the changes to a key or prefix as they happen';
   static override description =
     'Prints one event per line, and continues on another node if its own fails. A command after ' +
     '-- runs for one event at a time, with the event as JSON on stdin and in RKV_EVENT_TYPE, ' +
-    'RKV_EVENT_KEY, RKV_EVENT_VALUE, RKV_EVENT_REVISION and RKV_EVENT_TOKEN. If the command ' +
-    'fails, the watch exits with its status.';
+    'RKV_EVENT_KEY, RKV_EVENT_VALUE, RKV_EVENT_VALUE_TYPE, RKV_EVENT_REVISION and ' +
+    'RKV_EVENT_TOKEN. If the command fails, the watch exits with its status. It exits with 2 if ' +
+    'a variable cannot hold the key or value.';
   static override examples = [
     '<%= config.bin %> watch --prefix config/ --initial -o json',
     '<%= config.bin %> watch deploy/done --initial --limit 1',
@@ -40,6 +42,9 @@ export default class Watch extends ClientCommand<typeof Watch> {
     limit: Flags.integer({
       description: 'Exit after this many events, not counting markers',
       min: 1,
+    }),
+    'stdin-only': Flags.boolean({
+      description: 'Give the command the key and value only on stdin, as the event has them',
     }),
     hex: dataFlags.hex,
     'allow-empty-key': dataFlags['allow-empty-key'],
@@ -92,7 +97,13 @@ export default class Watch extends ClientCommand<typeof Watch> {
       if (!isConnected && this.#token !== undefined) this.note('Reconnected');
       isConnected = true;
       const isChange = 'revision' in event;
-      const exitCode = isChange || progress ? await this.#handle(event, signal) : 0;
+      if (!isChange && !progress) {
+        this.#token = event.token;
+        continue;
+      }
+      const exitCode = await this.#handle(client, event, signal).catch((thrown) => {
+        throw withResumeToken(thrown, this.#token);
+      });
       if (exitCode !== 0) return exitCode;
       this.#token = event.token;
       if (isChange && --remaining === 0) break;
@@ -100,10 +111,13 @@ export default class Watch extends ClientCommand<typeof Watch> {
     return 0;
   }
 
-  async #handle(event: WatchEvent, signal: AbortSignal): Promise<number> {
-    const { hex } = this.flags;
-    if (this.#commandLine.length > 0) return runForEvent(this.#commandLine, event, hex, signal);
-    await writeStdout(await formatEvent(event, this.format, hex));
+  async #handle(client: Client, event: WatchEvent, signal: AbortSignal): Promise<number> {
+    const { hex, 'stdin-only': isStdinOnly } = this.flags;
+    if (this.#commandLine.length > 0) {
+      const complete = isStdinOnly ? event : await withValue(client, event);
+      return runForEvent(this.#commandLine, complete, { hex, isStdinOnly }, signal);
+    }
+    await writeStdout(await formatEvent(event, this.format, this.byteStyle));
     return 0;
   }
 }
