@@ -3,6 +3,7 @@ import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../src/cli/client-command.js';
 import { requireSuccess } from '../src/cli/job-command.js';
 import { balanceTable, leadershipTable } from '../src/cli/job-view.js';
+import { waitForLeaders } from '../src/cli/shard-wait.js';
 import type { Client } from '../src/client/client.js';
 import { RkvError } from '../src/common/errors.js';
 
@@ -77,6 +78,10 @@ export default class Balance extends ClientCommand<typeof Balance> {
       if (!isBusy && status.leaving.length === 0) {
         if (jobs.size > 0)
           (await client.admin.jobs()).filter((job) => jobs.has(job.id)).forEach(requireSuccess);
+        await waitForLeaders(
+          client,
+          steps.map(({ shard }) => shard),
+        );
         return { ...status, steps };
       }
       if (performance.now() > deadline)

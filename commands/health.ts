@@ -1,3 +1,4 @@
+import { Flags } from '@oclif/core';
 import { type ClusterStatus, laggingNodes } from '../src/api/status.js';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import {
@@ -19,7 +20,14 @@ interface Verdict {
   readonly reason: string | null;
   /** Set by `--wait` if all nodes are up and caught up. A slow node must not block an upgrade. */
   readonly isCaughtUp?: true;
+  /** Set if an index cannot answer queries. */
+  readonly lacksIndex?: boolean;
 }
+
+/** The finding covers the indexes that the user may not list. */
+const lacksIndex = ({ indexes = [], findings = [] }: ClusterStatus): boolean =>
+  indexes.some(({ state }) => state !== 'ready') ||
+  findings.some(({ kind }) => kind === 'index-unavailable');
 
 async function checkHealth(client: Client, status: ClusterStatus): Promise<Verdict> {
   const reason = describeHealthProblem(status);
@@ -27,7 +35,8 @@ async function checkHealth(client: Client, status: ClusterStatus): Promise<Verdi
     return { health: 'unavailable', reason };
   }
   const probeFailure = await client.admin.probe().then(() => null, describeProbeFailure);
-  if (probeFailure === null) return { health: status.cluster.health, reason };
+  if (probeFailure === null)
+    return { health: status.cluster.health, reason, lacksIndex: lacksIndex(status) };
   return {
     health: 'unavailable',
     reason: appendLowDiskWarning(describeHalt(status) ?? probeFailure, status),
@@ -42,31 +51,43 @@ export default class Health extends ClientCommand<typeof Health> {
   static override summary = 'Check that every shard serves reads and writes';
   static override description =
     'Sends a linearizable write and read to every shard. Exits with 5 if any shard is ' +
-    'unavailable. A cluster that follows Redis counts as available, although it is read-only.';
+    'unavailable. A cluster that follows Redis counts as available, although it is read-only. ' +
+    'An index that cannot answer makes it degraded, but changes the exit code only with --indexes.';
   static override examples = [
     '<%= config.bin %> health || <%= config.bin %> status',
     '<%= config.bin %> health --wait 5m && systemctl restart rkv',
+    '<%= config.bin %> health --indexes --wait 30m',
   ];
 
   static override flags = {
     wait: durationFlag({
       description: 'Wait this long for all nodes to be up and caught up; exit with 5 otherwise',
     }),
+    indexes: Flags.boolean({ description: 'Also require that every index answers queries' }),
   };
 
   async run(): Promise<void> {
     const { wait } = this.flags;
-    const { health, reason, isCaughtUp } = await (wait === undefined
+    const verdict = await (wait === undefined
       ? this.withClient(async (client) => checkHealth(client, await client.admin.status()))
       : this.#waitUntilHealthy(wait));
-    if (wait === undefined ? health === 'unavailable' : !isCaughtUp) this.setExitCode(5);
+    const { health, reason } = verdict;
+    if (!this.#passes(verdict)) this.setExitCode(5);
     await this.print(
       { health, reason },
       { text: () => (reason === null ? health : `${health}: ${reason}`) },
     );
   }
 
-  /** Returns the first verdict with all nodes caught up, or the last verdict before the timeout. */
+  /** Indexes count only on request: a rolling upgrade must go on while a full disk has paused one. */
+  #passes(verdict: Verdict): boolean {
+    if (this.flags.indexes && verdict.lacksIndex) return false;
+    return this.flags.wait === undefined
+      ? verdict.health !== 'unavailable'
+      : verdict.isCaughtUp === true;
+  }
+
+  /** Returns the first verdict that passes, or the last verdict before the timeout. */
   async #waitUntilHealthy(timeoutMs: number): Promise<Verdict> {
     const deadline = systemClock.monotonic() + timeoutMs;
     let previous: ClusterStatus | null = null;
@@ -84,7 +105,7 @@ export default class Health extends ClientCommand<typeof Health> {
       const verdict = await this.withClient(poll).catch(
         (thrown): Verdict => ({ health: 'unavailable', reason: describeOutage(thrown) }),
       );
-      if (verdict.isCaughtUp || systemClock.monotonic() >= deadline) return verdict;
+      if (this.#passes(verdict) || systemClock.monotonic() >= deadline) return verdict;
       await sleep(systemClock, POLL_MS);
     }
   }

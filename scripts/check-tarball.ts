@@ -13,7 +13,6 @@ import { execa } from 'execa';
 import { TempCluster } from './lib/cluster.js';
 import { exitWithUsage, parseOptions } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
-import { waitFor } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { checkConsumers } from './release/consumers.js';
 
@@ -105,8 +104,7 @@ async function useCluster(scope: Scope, root: string): Promise<void> {
   console.log('Ran a script on three nodes');
 
   await source.rkv('shard', 'split', '2');
-  // `rkv status` exits with 5 until the new shard has elected its first leader.
-  const { shards } = await waitFor('a leader for each shard', () => source.status());
+  const { shards } = await source.status();
   assert.equal(shards.length, 2);
   await expectKeys(source);
   console.log('Split the shard');

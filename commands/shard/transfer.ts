@@ -1,5 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand, idArg } from '../../src/cli/client-command.js';
+import { waitForLeaders } from '../../src/cli/shard-wait.js';
 
 export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
   static override summary = 'Transfer the leadership of a shard to another replica';
@@ -24,7 +25,10 @@ export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
   async run(): Promise<void> {
     const { id } = this.args;
     const { to } = this.flags;
-    await this.withClient((client) => client.admin.transferLeader(id, to));
+    await this.withClient(async (client) => {
+      await client.admin.transferLeader(id, to);
+      await waitForLeaders(client, [id]);
+    });
     await this.print({ shard: id, leader: to }, { text: () => `node ${to} leads shard ${id}` });
   }
 }

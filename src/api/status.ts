@@ -192,6 +192,7 @@ export const FINDING_SEVERITY = {
   'restore-unfinished': 'critical',
   'partly-restored': 'critical',
   'importer-stopped': 'critical',
+  'index-unavailable': 'critical',
   'node-down': 'warning',
   'replacement-missing': 'warning',
   'peer-unreachable': 'warning',
@@ -274,7 +275,7 @@ export interface ArchiveStatus {
 export interface IndexStatus {
   /** Changes if the index is dropped and created again. */
   readonly id: number;
-  /** If the name is not printable UTF-8 or has a backslash, all but plain ASCII appears as `\xNN`. */
+  /** Backslashes and unprintable bytes appear as `\xNN`. */
   readonly name: string;
   /**
    * `ready`: every shard has a replica that has finished its backfill. `unknown`: no replica of some

@@ -12,6 +12,7 @@ import { ClientCommand } from './client-command.js';
 import { exitOnSignal } from './exit.js';
 import { jobsTable, progressLine } from './job-view.js';
 import { CLEAR_LINE, drawStatusLine } from './output.js';
+import { waitForLeaders } from './shard-wait.js';
 
 export const noWaitFlag = {
   'no-wait': Flags.boolean({ description: 'Start the job and return without waiting for it' }),
@@ -50,7 +51,7 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
   }
 
   /**
-   * Waits for a job to finish. Rejects with `CONFLICT` if it fails or is cancelled.
+   * Waits for a job to finish, and for its shards to serve. Rejects with `CONFLICT` if it fails or is cancelled.
    *
    * @param nextCommand - The command that completes the operation if the wait is interrupted.
    */
@@ -59,6 +60,12 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
     started: JobStatus,
     nextCommand: string | null = null,
   ): Promise<JobStatus> {
+    const job = await this.#followJob(client, started, nextCommand);
+    await waitForLeaders(client, job.shards);
+    return job;
+  }
+
+  async #followJob(client: Client, started: JobStatus, nextCommand: string | null) {
     const showProgress = process.stderr.isTTY === true && !this.structured;
     const suffix = nextCommand === null ? '' : `; then run again: ${nextCommand}`;
     const stopListening = exitOnSignal(

@@ -1,6 +1,6 @@
 /** Requests, output and errors of the commands that start or follow jobs. */
 import type { Command } from '@oclif/core';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import Balance from '../../commands/balance.js';
 import ConfigSet from '../../commands/config/set.js';
 import JobCancel from '../../commands/job/cancel.js';
@@ -12,6 +12,7 @@ import ShardCreate from '../../commands/shard/create.js';
 import ShardMerge from '../../commands/shard/merge.js';
 import ShardMove from '../../commands/shard/move.js';
 import ShardSplit from '../../commands/shard/split.js';
+import type { ClusterStatus } from '../../src/api/status.js';
 import { RkvError } from '../../src/common/errors.js';
 import { fakeJob } from '../client/support/fake-jobs.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
@@ -27,9 +28,19 @@ beforeAll(async () => {
 
 afterAll(() => node.close());
 beforeEach(() => {
+  node.setStatus(statusWith());
   node.jobs.started.length = 0;
   node.jobs.states = [fakeJob(), fakeJob({ progress: 0.5 }), done];
 });
+
+/** The parts of a status that the job commands read, with these shards lacking a leader. */
+const statusWith = (...leaderless: number[]) =>
+  ({
+    cluster: { id: 'c' },
+    meta: { id: 0, slots: [0, 0], state: 'serving' },
+    nodes: [],
+    shards: leaderless.map((id) => ({ id, slots: [0, 0], state: 'no-leader' })),
+  }) as unknown as ClusterStatus;
 
 const done = fakeJob({ state: 'done', progress: 1, step: 'done' });
 const target = () => `--endpoints ${node.address}`;
@@ -41,6 +52,15 @@ describe('shard split', () => {
   it('waits for the job and prints the resulting shard IDs', async () => {
     expect(await run(ShardSplit, '--shard', '4')).toEqual({ stdout: '4 5\n', stderr: '', code: 0 });
     expect(node.jobs.started).toEqual([{ kind: 'split', shard: 4, at: null, into: 2 }]);
+  });
+
+  it('returns once its shards have leaders, whatever the state of others', async () => {
+    const status = vi.spyOn(node.admin, 'status');
+    onTestFinished(() => status.mockRestore());
+    status.mockResolvedValueOnce(statusWith(5, 9)).mockResolvedValueOnce(statusWith(5, 9));
+    status.mockResolvedValue(statusWith(9));
+    expect(await run(ShardSplit, '--shard', '4')).toEqual({ stdout: '4 5\n', stderr: '', code: 0 });
+    expect(status).toHaveBeenCalledTimes(3);
   });
 
   it('divides the keyspace if given a count', async () => {

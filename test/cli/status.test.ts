@@ -1,6 +1,6 @@
 /** Output and exit codes of the status, health, shard and node commands. */
 import type { Command } from '@oclif/core';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import Health from '../../commands/health.js';
 import NodeList from '../../commands/node/list.js';
 import ShardList from '../../commands/shard/list.js';
@@ -346,5 +346,34 @@ describe('shards and nodes', () => {
     expect((await run(ShardTransfer, '7', '--to', '2')).code).toBe(1);
     expect((await run(ShardTransfer, '1', '--to', '9')).code).toBe(7);
     expect((await run(ShardTransfer, '1')).code).toBe(2);
+  });
+});
+
+describe('health with an index that is filling', () => {
+  const summary = 'An index cannot answer queries until filled (40% done).';
+  const filling: ClusterStatus = {
+    ...status(),
+    cluster: { ...status().cluster, health: 'degraded' },
+    meta: shard(0, { commit: 119 }),
+    shards: [],
+    findings: [{ kind: 'index-unavailable', nodes: [1], summary, remedy: '' }],
+  };
+  const stdout = 'degraded: an index cannot answer queries until filled (40% done).\n';
+
+  it.each([
+    [[], 0],
+    [['--wait', '1m'], 0],
+    [['--indexes'], 5],
+    [['--indexes', '--wait', '1ms'], 5],
+  ])('%j exits with %i', async (argv, code) => {
+    node.setStatus(filling);
+    expect(await run(Health, ...argv)).toMatchObject({ stdout, code });
+  });
+
+  it('waits for it with --indexes', async () => {
+    const fetchStatus = vi.spyOn(node.admin, 'status').mockResolvedValueOnce(filling);
+    onTestFinished(() => fetchStatus.mockRestore());
+    node.setStatus({ ...filling, cluster: status().cluster, findings: [] });
+    expect(await run(Health, '--indexes', '--wait=1m')).toMatchObject({ stdout: 'ok\n', code: 0 });
   });
 });

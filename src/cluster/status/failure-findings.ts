@@ -1,6 +1,7 @@
 /** Findings about failed or failing nodes, disks, links and replicas. */
 
 import {
+  type ClusterStatus,
   type Finding,
   groupName,
   type MemberStatus,
@@ -123,6 +124,7 @@ function indexProblems({ status, reports }: Observations): Finding[] {
   const repaired = status.nodes.filter(({ id }) => reports.get(id)?.indexes?.hasRecentRepair);
   const paused = status.nodes.filter(({ id }) => reports.get(id)?.indexes?.isBackfillPaused);
   return [
+    ...unavailableIndexes(status),
     ...aboutNodes(repaired, {
       kind: 'index-repaired',
       summary: `${subject(repaired, 'has', 'have')} recently found damage in an index.`,
@@ -134,6 +136,25 @@ function indexProblems({ status, reports }: Observations): Finding[] {
       summary: `${subject(paused, 'has', 'have')} too little disk space to finish filling an index.`,
       remedy: 'Grow the volume, delete keys, or drop an index. Filling resumes by itself.',
     }),
+  ];
+}
+
+function unavailableIndexes({ indexes = [], shards }: ClusterStatus): Finding[] {
+  // A shard without a leader has its own finding, and is the reason why an index lacks its report.
+  if (shards.some(({ state }) => state === 'no-leader')) return [];
+  const waiting = indexes.filter(({ state }) => state !== 'ready');
+  if (waiting.length === 0) return [];
+  const percent = Math.floor(100 * Math.min(...waiting.map(({ progress }) => progress)));
+  const subject = waiting.length === 1 ? 'An index' : `${waiting.length} indexes`;
+  return [
+    {
+      kind: 'index-unavailable',
+      nodes: [...new Set(waiting.flatMap(({ fillingNodes }) => fillingNodes))].sort(
+        (a, b) => a - b,
+      ),
+      summary: `${subject} cannot answer queries until filled (${percent}% done).`,
+      remedy: 'To wait for that, run `rkv health --indexes --wait 30m`.',
+    },
   ];
 }
 

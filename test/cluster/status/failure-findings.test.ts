@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
-import { FINDING_SEVERITY } from '../../../src/api/status.js';
+import { FINDING_SEVERITY, type IndexStatus } from '../../../src/api/status.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { diagnose } from '../../../src/cluster/status/findings.js';
 import type { NodeIndexReport } from '../../../src/cluster/status/indexes.js';
@@ -26,6 +26,7 @@ const HEALTHY = { ...newMetadata(3, 1), clusterVersion: SUPPORTED_VERSIONS.max }
 interface Fault {
   readonly metadata?: Partial<ClusterMetadata>;
   readonly indexes?: Partial<NodeIndexReport>;
+  readonly index?: Partial<IndexStatus>;
   readonly group?: Partial<GroupReport>;
   readonly conditions?: Partial<NodeConditions>;
 }
@@ -51,7 +52,7 @@ function findings(fault: Fault): string {
   const reports = new Map(metadata.nodes.map(({ id }) => [nodeId(id), report(id)]));
   const status = clusterStatus('c', metadata, reports);
   return diagnose({
-    status,
+    status: { ...status, ...(fault.index && { indexes: [fault.index as IndexStatus] }) },
     metadata,
     reports,
     options: defaultOptions(),
@@ -81,6 +82,8 @@ it.each<[string, Fault]>([
     { group: { quarantined: true, applyFailure: { shard: 1, index: 2, reason: '' } } },
   ],
   ['index-repaired 1', { indexes: { hasRecentRepair: true } }],
+  ['index-unavailable 1,2', { index: { state: 'filling', progress: 0.4, fillingNodes: [2, 1] } }],
+  ['', { index: { state: 'ready', progress: 1, fillingNodes: [2] } }],
   ['index-paused 1', { indexes: { isBackfillPaused: true } }],
   ['replica-catching-up 1,2,3', { group: { progress: [] } }],
   ['under-replicated 1,2,3', { metadata: { replicationFactor: 5 } }],
