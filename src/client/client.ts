@@ -19,11 +19,13 @@ import { isArrayReply, type Reply, replyError, toPairs, unwrapReply } from '../a
 import { type Command, LINEARIZABLE, withIdempotencyKey } from '../api/request.js';
 import type { Topology } from '../api/status.js';
 import type { WatchFlushEvent } from '../api/watch.js';
+import { linkSignals } from '../common/abort.js';
 import { copyBytes } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../shard/slot.js';
 import { AdminClient } from './admin.js';
+import { BLOCKING_COMMAND_NAMES, BlockingClient } from './blocking.js';
 import type { Dispatcher, SubmitOptions } from './dispatcher.js';
 import {
   describeThisProcess,
@@ -102,12 +104,14 @@ export class Client {
   readonly #abortListeners = new AbortListeners();
   readonly #closed = new AbortController();
   readonly #watches: WatchClient;
+  readonly #blocking: BlockingClient;
 
   constructor(dispatcher: Dispatcher, options: ConnectOptions) {
     this.#dispatcher = dispatcher;
     this.#database = options.database ?? 0;
     setMaxListeners(0, this.#closed.signal);
     this.#watches = new WatchClient(dispatcher, this.#closed.signal);
+    this.#blocking = new BlockingClient(dispatcher, this.#closed.signal);
     this.admin = new AdminClient(dispatcher);
   }
 
@@ -161,6 +165,26 @@ export class Client {
   }
 
   #execute(command: Command, options: CallOptions): Promise<Reply> {
+    return BLOCKING_COMMAND_NAMES.has(command.name) && !options.signal?.aborted
+      ? this.#executeBlocking(command, options)
+      : this.#send(command, options);
+  }
+
+  /** The signal does not reach the attempts, since an abandoned one could still take an element. */
+  async #executeBlocking(command: Command, { signal, ...options }: CallOptions): Promise<Reply> {
+    const stop = linkSignals(this.#closed.signal);
+    const unwatch = signal && this.#abortListeners.watch(signal, () => stop.abort(signal.reason));
+    const attempt = (next: Command, isRepeat: boolean) =>
+      this.#send(next, isRepeat ? { ...options, read: LINEARIZABLE } : options);
+    try {
+      return await this.#blocking.run(command, attempt, stop.signal);
+    } finally {
+      unwatch?.();
+      stop.abort();
+    }
+  }
+
+  #send(command: Command, options: CallOptions): Promise<Reply> {
     return new Promise((resolve, reject) => {
       const { signal } = options;
       if (signal?.aborted) {
@@ -187,6 +211,10 @@ export class Client {
   /**
    * Runs any data command with Redis's arguments, such as `call('ZADD', ['board', 10, 'a'])`.
    * Retries are deduplicated. Commands that need a Redis connection (MULTI, SCAN) are not available.
+   *
+   * A blocking command, such as BLPOP, waits for the timeout in its arguments, and holds up no other
+   * call. `timeoutMs` limits only its attempts to take data. After `signal` aborts, it rejects with
+   * `CANCELLED`, or returns the data that it had already taken.
    *
    * @throws {RkvError} `UNKNOWN_COMMAND`, or the command's own error. A timeout may be reported as
    *   `OUTCOME_UNKNOWN` even for a read, since only the server knows which commands write.

@@ -29,6 +29,20 @@ export interface Clock {
 export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => void clock.after(ms, resolve));
 
+/** Like `sleep`, but also resolves as soon as `signal` aborts. Leaves no timer or listener behind. */
+export function sleepUntilAborted(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) return resolve();
+    const finish = (): void => {
+      timer.cancel();
+      signal.removeEventListener('abort', finish);
+      resolve();
+    };
+    const timer = clock.after(ms, finish);
+    signal.addEventListener('abort', finish);
+  });
+}
+
 /** Checks `isDone` every `intervalMs`. Resolves with false if it does not hold after `timeoutMs`. */
 export async function pollUntil(
   clock: Clock,

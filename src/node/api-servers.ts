@@ -87,6 +87,7 @@ export async function startApiServers(
     reflection:
       grpcReflection === 'loopback' ? isLoopback(listenGrpc) : grpcReflection === 'always',
     router,
+    blocking,
     limits: liveOptions.derive(() => grpcServerLimits(liveOptions, clientMemory)),
     metrics: metrics.api.grpc,
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),

@@ -169,7 +169,8 @@ function reportOverdue(blocker: Blocker | null): void {
   if (blocker?.kind === 'backlog') blocker.backlog.onOverdue();
 }
 
-const isBlockingPop = (work: Request): boolean =>
+/** Whether the request is a blocking command that waits if it finds no data. */
+export const isBlockingRequest = (work: Request): boolean =>
   work.kind === 'command' && work.spec.flags.includes('blocking') && planWait(work) !== null;
 
 const heapBytes = ({ routed: { work } }: Write): number =>
@@ -395,7 +396,7 @@ export class WriteFence {
       waiter.checkedAt = now;
       write.dependsOnLongCommand = false;
       // An abandoned pop would remove an element that no client receives.
-      if (write.claim !== null && isBlockingPop(routed.work)) this.#fail(waiter, DROPPED);
+      if (write.claim !== null && isBlockingRequest(routed.work)) this.#fail(waiter, DROPPED);
       else if (now >= routed.deadline) {
         reportOverdue(this.#findBlocker(waiter));
         this.#fail(waiter, TIMED_OUT);

@@ -1,13 +1,15 @@
-/** `rkv watch` and `rkv lock` as real processes. The tests share one cluster and run in order. */
+/** `rkv watch`, `rkv lock` and blocking commands as real processes. The tests share one cluster and run in order. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import type { CallOptions } from '../../src/client/types.js';
+import * as waitCodec from '../../src/rpc/codec/client/wait.js';
 import { grpcClient } from './api/grpc-client.js';
-import { kill, type LocalCluster, PROJECT, useSandbox } from './support.js';
+import { kill, type LocalCluster, PROJECT, useSandbox, waitFor } from './support.js';
 import { grpcEndpoints } from './writers.js';
 
 const sandbox = useSandbox('all');
@@ -92,7 +94,94 @@ describe('rkv lock', () => {
   });
 });
 
+describe('blocking commands', () => {
+  /** Resolves once nodes have accepted this many more waits from the clients of this process. */
+  function waitsBegin(count: number): Promise<void> {
+    const decode = vi.spyOn(waitCodec, 'decodeWaitReply');
+    const plans = () => decode.mock.results.filter(({ value }) => value.kind === 'plan');
+    return waitFor('the waits', () => plans().length >= count).then(() => decode.mockRestore());
+  }
+  const call = (line: string, options?: CallOptions) => {
+    const [name = '', ...args] = line.split(' ');
+    return client.call(name, args, options).then(String);
+  };
+
+  it('each wait for data, beside other calls of the same client', async () => {
+    await call('XADD x1 1-1 old 1');
+    await call('XGROUP CREATE x2 g $ MKSTREAM');
+    const cases = [
+      ['BLPOP none l1 0', 'RPUSH l1 a', 'l1,a'],
+      ['BRPOP l2 600', 'RPUSH l2 a b', 'l2,b'],
+      ['BLMPOP 0 1 l3 LEFT COUNT 2', 'RPUSH l3 a b', 'l3,a,b'],
+      ['BLMOVE l4 to LEFT LEFT 0', 'RPUSH l4 a', 'a'],
+      ['BRPOPLPUSH l5 to 0', 'RPUSH l5 a', 'a'],
+      ['BZPOPMIN z1 0', 'ZADD z1 1 a 2 b', 'z1,a,1'],
+      ['BZPOPMAX z2 0', 'ZADD z2 1 a 2 b', 'z2,b,2'],
+      ['BZMPOP 0 1 z3 MIN', 'ZADD z3 1 a', 'z3,a,1'],
+      ['XREAD BLOCK 0 STREAMS x1 $', 'XADD x1 2-1 f v', 'x1,2-1,f,v'],
+      ['XREADGROUP GROUP g c BLOCK 0 STREAMS x2 >', 'XADD x2 2-1 f v', 'x2,2-1,f,v'],
+    ] as const;
+    const begun = waitsBegin(cases.length);
+    const replies = Promise.all(cases.map(([line]) => call(line)));
+    await begun;
+    await Promise.all(cases.map(([, write]) => call(write)));
+    expect(await replies).toEqual(cases.map(([, , reply]) => reply));
+  });
+
+  it('give each element to one waiter, and none to an aborted one', async () => {
+    const controller = new AbortController();
+    const begun = waitsBegin(121);
+    const aborted = call('BLPOP work 0', { signal: controller.signal }).catch((error) => error);
+    const replies = Promise.all(Array.from({ length: 120 }, () => call('BLPOP work 0')));
+    await begun;
+    controller.abort();
+    expect(await aborted).toMatchObject({ code: 'CANCELLED' });
+    await client.call('RPUSH', ['work', ...Array.from({ length: 121 }, (_, i) => i)]);
+    expect(new Set(await replies).size).toBe(120);
+    expect(await call('LRANGE work 0 -1')).toBe('120');
+  });
+
+  it('rkv exec waits past its request timeout, and Ctrl-C takes nothing', async () => {
+    // XREADGROUP shows that it has started, by creating its consumer.
+    await call('XGROUP CREATE x3 g $ MKSTREAM');
+    const read = (name: string, blockMs: number) =>
+      start(`exec XREADGROUP GROUP g ${name} BLOCK ${blockMs} STREAMS x3 > --timeout 2s`);
+    const [interrupted, patient, brief] = [read('ann', 0), read('bob', 0), read('eve', 2500)];
+    expect(await brief.ended).toEqual({ code: 1, stderr: '(nil)\n' });
+    await waitFor('the consumers', async () => /ann.*bob/.test(await call('XINFO CONSUMERS x3 g')));
+    interrupted.child.kill('SIGINT');
+    expect(await interrupted.ended).toEqual({ code: 130, stderr: '' });
+    await call('XADD x3 1-1 f v');
+    expect(await patient.nextLine()).toBe('x3\t1-1\tf\tv');
+  });
+
+  it('continue when the node that leads and holds their wait freezes', async () => {
+    const { id, addresses } = cluster.nodes[0]!;
+    await client.admin.transferLeader(client.shardOf('x4')!, id);
+    const waiting = await connect({ endpoints: [addresses.grpc!], timeoutMs: 30_000 });
+    onTestFinished(() => waiting.close());
+    const begun = waitsBegin(2);
+    const replies = Promise.all([
+      waiting.call('BLPOP', ['{x4}l', 0]),
+      waiting.call('XREAD', ['BLOCK', 0, 'STREAMS', 'x4', '$']),
+    ]);
+    await begun;
+    freeze(id);
+    await Promise.all([call('RPUSH {x4}l a'), call('XADD x4 1-1 f v')]);
+    expect(String(await replies)).toBe('{x4}l,a,x4,1-1,f,v');
+  });
+});
+
 describe('rkv watch', () => {
+  it('gives the command a large value, and stops at one that no variable can hold', async () => {
+    await client.set('big', 'v'.repeat(70_000));
+    const watcher = start('watch big --initial', 'printf %s "$RKV_EVENT_VALUE" | wc -c');
+    expect(Number(await watcher.nextLine())).toBe(70_000);
+    await client.set('big', 'a\0b');
+    expect(await watcher.ended).toEqual({ code: 2, stderr: expect.stringContaining('has NUL') });
+    expect(await watcher.nextLine()).toBeUndefined();
+  });
+
   it('runs a command per event, and resumes at the event that failed', async () => {
     await client.set('job', 'good');
     const script =

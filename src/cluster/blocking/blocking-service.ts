@@ -11,7 +11,7 @@ import type { Authority, Requester } from '../router/types.js';
 import type { RegisterRequest } from './messages.js';
 import { SharedChecks } from './shared-checks.js';
 import { type BlockingDeps, WaitQueues } from './wait-queues.js';
-import { Waiter, type WaiterDeps } from './waiter.js';
+import { type BlockingRequest, Waiter, type WaiterDeps } from './waiter.js';
 
 /** The memory of one user's blocked commands on a node: about 250,000 short keys. */
 const MAX_WAIT_BYTES = 64 * 1024 * 1024;
@@ -62,6 +62,21 @@ export class BlockingService {
     requester?: Requester,
     trace?: Trace,
   ): Waiter | ErrorReply {
+    return this.#start({ command, plan, user, authority, requester, trace });
+  }
+
+  /** Like `start`, but calls `onTurn` instead of running the command. */
+  awaitTurn(
+    command: Command,
+    plan: WaitPlan,
+    user: string,
+    onTurn: () => Promise<void>,
+  ): Pick<Waiter, 'result' | 'isRegistered' | 'cancel'> | ErrorReply {
+    return this.#start({ command, plan, user, onTurn });
+  }
+
+  #start(request: Omit<BlockingRequest, 'id'>): Waiter | ErrorReply {
+    const { plan, user } = request;
     if (plan.conditions.length > MAX_WAIT_KEYS) return TOO_MANY_KEYS;
     let bytes = 0;
     for (const [, key, , detail] of plan.conditions)
@@ -74,15 +89,7 @@ export class BlockingService {
       );
     }
     const waiterId = this.#deps.routing.newSession();
-    const waiter = new Waiter(this.#deps, {
-      id: waiterId,
-      user,
-      command,
-      plan,
-      authority,
-      requester,
-      trace,
-    });
+    const waiter = new Waiter(this.#deps, { ...request, id: waiterId });
     this.#waiters.set(waiterId, waiter);
     void waiter.result.finally(() => {
       this.#waiters.delete(waiterId);

@@ -54,14 +54,16 @@ export interface WaiterDeps extends BlockingDeps {
   readonly checks: SharedChecks;
 }
 
-interface BlockingRequest {
+export interface BlockingRequest {
   readonly id: string;
   readonly user: string;
   readonly command: Command;
   readonly plan: WaitPlan;
-  readonly authority: (() => Authority) | undefined;
-  readonly requester: Requester | undefined;
+  readonly authority?: (() => Authority) | undefined;
+  readonly requester?: Requester | undefined;
   readonly trace?: Trace | undefined;
+  /** Replaces the attempt, for a client that runs the command itself. The wait ends when it resolves. */
+  readonly onTurn?: () => Promise<void>;
 }
 
 /** A registration with one leader. */
@@ -91,7 +93,7 @@ function demandsByCondition(registered: readonly Registered[], isPacked: boolean
 const hasNoElements = ({ available }: CheckResult): boolean =>
   available === 0 || (!(available instanceof RkvError) && isErrorReply(available));
 
-const isEmpty = (response: RoutedResponse): boolean =>
+export const isEmpty = (response: RoutedResponse): boolean =>
   response === null || (response as TaggedReply).kind === 'null-array';
 
 /** The request had no effect, and may succeed once the shard is available again. */
@@ -113,6 +115,8 @@ export class Waiter {
   readonly result: Promise<RoutedResponse>;
   /** Whether the command has found no data and has joined the queues. */
   isBlocked = false;
+  /** Whether the leaders of all keys have answered the latest registration. */
+  isRegistered = false;
   readonly #deps: WaiterDeps;
   readonly #request: BlockingRequest;
   readonly #isStreamRead: boolean;
@@ -262,7 +266,8 @@ export class Waiter {
       this.#command = lastIds.resolve(ids);
       this.#conditions = must(planWait(this.#command), 'wait plan').conditions;
     }
-    const response = await this.#attempt();
+    // A client that runs the command itself has just done so.
+    const response = this.#request.onTurn ? null : await this.#attempt();
     if (isEmpty(response)) await this.#register();
     return response;
   }
@@ -287,6 +292,8 @@ export class Waiter {
 
   /** Runs the command through the scheduler, because one write can wake many waiters. */
   async #attempt(): Promise<RoutedResponse> {
+    const { onTurn } = this.#request;
+    if (onTurn !== undefined) return onTurn().then(() => 'OK');
     const response = await this.#deps.scheduler.runTimed(() =>
       this.#cancelReply === undefined ? this.#execute(this.#command) : null,
     );
@@ -328,7 +335,7 @@ export class Waiter {
   }
 
   /** Registers with the current leaders and leaves the former ones. */
-  #register(): Promise<Registered[]> {
+  async #register(): Promise<Registered[]> {
     const { clock, messenger, scheduler, registerAt } = this.#deps;
     const { id, plan } = this.#request;
     const byLeader = new Map(this.#leaders.map((leader) => [leader, [] as WaitCondition[]]));
@@ -341,7 +348,7 @@ export class Waiter {
     this.#renewal?.cancel();
     if (!this.#isFinished)
       this.#renewal = clock.after(RENEW_MS, () => void scheduler.runTimed(() => this.#register()));
-    return Promise.all(
+    const registered = await Promise.all(
       Array.from(byLeader, async ([leader, conditions]) => {
         if (leader === null) return { conditions, answer: undefined };
         const isPacked = this.#leavesChecksToLeaders && conditions.length > 0;
@@ -350,5 +357,9 @@ export class Waiter {
         return { conditions, answer };
       }),
     );
+    this.isRegistered = registered.every(
+      ({ conditions, answer }) => answer !== undefined || conditions.length === 0,
+    );
+    return registered;
   }
 }

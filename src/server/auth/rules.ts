@@ -32,6 +32,7 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'Increment',
     'Txn',
     'Scan',
+    'Wait',
     'Watch',
   ]),
   // Every Admin RPC needs the admin right, unless a later entry lowers its rule.

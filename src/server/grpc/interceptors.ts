@@ -3,6 +3,7 @@
 import { ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js';
 import type { RkvError } from '../../common/errors.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
+import { WAIT_PATH } from '../../rpc/codec/client/wait.js';
 import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
 import { recordRequest } from '../api.js';
 import type { AccessControl } from '../auth/access-control.js';
@@ -26,8 +27,8 @@ export function observeCalls({ clock, logger, metrics }: GrpcServerOptions): Ser
     // gRPC calls `onCancel` once at the end of every call, including a successful one.
     const onCancel = (): void => {
       const durationMs = clock.monotonic() - startedAt;
-      // The lifetime of a watch is not a latency.
-      if (path.startsWith(KV_PREFIX) && path !== WATCH_METHOD.path)
+      // The lifetime of a watch or wait is not a latency.
+      if (path.startsWith(KV_PREFIX) && path !== WATCH_METHOD.path && path !== WAIT_PATH)
         recordRequest(metrics, path.slice(KV_PREFIX.length).toLowerCase(), code, durationMs);
       logger.debug({ method: path, code, durationMs }, 'gRPC call');
     };

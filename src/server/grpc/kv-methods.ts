@@ -7,9 +7,11 @@ import { ITEM_OVERHEAD_BYTES } from '../../api/reply.js';
 import type { Requester } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import { READ_MODES } from '../../rpc/codec/client/request.js';
+import { toWaitReply } from '../../rpc/codec/client/wait.js';
 import { rkv } from '../../rpc/codec/generated/client.js';
 import type { Caller } from '../auth/caller.js';
 import { type CallContext, type Condition, type KvService, toReadMode } from '../kv-service.js';
+import type { WaitApi } from '../wait-api.js';
 import { type Method, type MethodRegistry, method, type Timeout } from './methods.js';
 
 const { v1 } = rkv;
@@ -17,7 +19,7 @@ const SCAN_PAGE_KEYS = 1000;
 /** Well below the 4 MiB that gRPC clients accept by default. */
 const SCAN_MESSAGE_BYTES = 1024 * 1024;
 
-export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
+export function addKvMethods(methods: MethodRegistry, kv: KvService, waits: WaitApi): void {
   const unary = <Request extends CommonFields, Response>(
     spec: Method<Request, Response>,
     run: (request: Request, context: CallContext) => Promise<NoInfer<Response>>,
@@ -75,6 +77,14 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
         remaining -= page.items.length;
         cursor = page.cursor;
       } while (cursor !== null && remaining > 0);
+    },
+  );
+
+  methods.serverStream(
+    method('Kv/Wait', v1.WaitRequest, v1.WaitReply),
+    async function* ({ command: name, database, args }, timeout, ended, caller) {
+      for await (const message of waits.open(caller, { name, database, args }, timeout(), ended))
+        yield toWaitReply(message);
     },
   );
 }

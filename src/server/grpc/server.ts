@@ -11,6 +11,7 @@ import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
 import { passThrough } from '../../rpc/codec/wire.js';
 import { createInjector } from '../../rpc/grpc-injector.js';
 import { parseBasicAuth } from '../auth/access-control.js';
+import { WaitApi } from '../wait-api.js';
 import { addAdminMethods } from './admin-service.js';
 import { CallGuard, guardOf } from './call-guard.js';
 import { Connections } from './connections.js';
@@ -100,7 +101,8 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   const accept = (call: SessionCall) => sessions.accept(call);
   server.register(KV_SESSION_PATH, accept, passThrough, passThrough, 'bidi');
   const methods = new MethodRegistry(server, options);
-  addKvMethods(methods, options.kv);
+  const waits = new WaitApi(options);
+  addKvMethods(methods, options.kv, waits);
   methods.serverStream(WATCH_METHOD, (request, _timeout, ended, caller) =>
     options.watches.open(caller, request, ended),
   );
@@ -127,6 +129,7 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
     address: withPort(options.listen, listener.port),
     async close(graceMs = 2000) {
       stopHealth();
+      waits.close();
       await sessions.drain(graceMs);
       listener.close();
       // Gives buffered output time to be sent.

@@ -8,9 +8,10 @@
  * Arguments are views into the frame. The router must copy any that it keeps after replying.
  */
 
-import { isErrorReply } from '../../api/reply.js';
+import { errorReply, isErrorReply } from '../../api/reply.js';
 import { type Command, checkRequestSize, type RequestId, requestBytes } from '../../api/request.js';
 import type { Topology } from '../../api/status.js';
+import { isEmpty } from '../../cluster/blocking/waiter.js';
 import { RkvError } from '../../common/errors.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
@@ -30,6 +31,7 @@ import {
 import { WireError } from '../../rpc/codec/wire.js';
 import type { Caller } from '../auth/caller.js';
 import { checkReplySize, parseRequest, prepareInSteps } from '../validator.js';
+import { isBlockingRequest } from '../write-fence.js';
 import type { Connection } from './connections.js';
 import { tooManyUnsentReplies } from './status.js';
 import { type GrpcServerLimits, type GrpcServerOptions, LARGE_MESSAGE_BYTES } from './types.js';
@@ -45,6 +47,9 @@ const READ_AHEAD = { frames: 64, bytes: 16 * 1024 };
 const FRAME_RECEIVE_MS = 0.02;
 /** Estimated heap usage of a request in flight, and of the view of each argument. */
 const OVERHEAD_BYTES = { request: 512, argument: 100 };
+
+/** Replaces the nil of a blocking command, which a client would take for the end of its timeout. */
+const WOULD_BLOCK = errorReply('WOULD_BLOCK', 'ERR there is no data yet; wait for it with Kv/Wait');
 
 /** A received frame. Its memory stays in use until its last request has finished. */
 interface Frame {
@@ -236,6 +241,7 @@ export class SessionStream {
     const requestId = request.sequence === 0 ? null : toRequestId(session, request);
     const deadline = (arrivedAt + timeoutMs) as MonoMs;
     let isWrite = false;
+    let isBlocking = false;
     /** Set once the request has been parsed. */
     let trace: Trace | undefined;
     const onLong = (): void => {
@@ -246,7 +252,7 @@ export class SessionStream {
       this.#inFlightBytes -= bytes;
       this.#observeLatency(arrivedAt, command, trace);
       this.#client.memory.charge(-heapBytes);
-      this.#onResult(request, isWrite, result);
+      this.#onResult(request, isWrite, isBlocking && isEmpty(result) ? WOULD_BLOCK : result);
       release(frame);
       this.#maybeResume();
     };
@@ -258,6 +264,7 @@ export class SessionStream {
       else if (work instanceof RkvError) done(work);
       else {
         isWrite = work.isWrite;
+        isBlocking = isBlockingRequest(work);
         trace = new Trace(this.#options.clock, Phase.admission, arrivedAt);
         const denial = this.#authorize(work);
         if (denial !== null) done(denial);
@@ -328,7 +335,7 @@ export class SessionStream {
 
   #push(response: WireResponse): void {
     const { result } = response;
-    if (result instanceof RkvError || isErrorReply(result)) {
+    if (result instanceof RkvError || (isErrorReply(result) && result !== WOULD_BLOCK)) {
       this.#options.metrics.countError(result.code);
     }
     if (this.#outboxBytes + response.size > this.#limits.frameBytes) this.#writeOutbox();

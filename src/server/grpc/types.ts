@@ -5,6 +5,7 @@ import type { Router } from '../../cluster/router/types.js';
 import { MIB } from '../../config/units.js';
 import type { ApiDeps } from '../api.js';
 import type { SlowRequests } from '../slow-requests.js';
+import type { WaitDeps } from '../wait-api.js';
 
 /** Smaller messages never wait for memory, and are never refused for lack of it. */
 export const LARGE_MESSAGE_BYTES = 64 * 1024;
@@ -45,6 +46,7 @@ export type GrpcServerLimits = Readonly<typeof DEFAULT_GRPC_LIMITS>;
 
 export interface GrpcServerOptions extends ApiDeps {
   readonly router: Router;
+  readonly blocking: WaitDeps['blocking'];
   /** If absent, slow requests are not logged. */
   readonly slowRequests?: SlowRequests;
   /** Whether to serve the reflection service. */

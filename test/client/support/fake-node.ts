@@ -2,6 +2,7 @@
 
 import { Readable } from 'node:stream';
 import type { Reply, ScanItem } from '../../../src/api/reply.js';
+import { errorReply } from '../../../src/api/reply.js';
 import type { ClusterStatus, Topology } from '../../../src/api/status.js';
 import type { WatchSource } from '../../../src/api/watch.js';
 import type { Routed, RoutedResponse, Router } from '../../../src/cluster/router/types.js';
@@ -147,6 +148,7 @@ export async function startFakeNode(
     watch?: WatchSource['watch'];
     auth?: GrpcServerOptions['auth'];
     limits?: Partial<GrpcServerLimits>;
+    awaitTurn?: GrpcServerOptions['blocking']['awaitTurn'];
     warn?: GrpcServerOptions['logger']['warn'];
   } = {},
 ): Promise<FakeNode> {
@@ -216,6 +218,7 @@ export async function startFakeNode(
   const server = await startGrpcServer({
     listen: options.listen ?? '127.0.0.1:0',
     router,
+    blocking: { awaitTurn: options.awaitTurn ?? (() => errorReply('LIMIT', 'ERR no queues')) },
     admin,
     clientMemory: new ClientMemory(new MemoryBudget(), options.limits?.bufferBytes),
     scheduler: new RequestScheduler(systemClock),

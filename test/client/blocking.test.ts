@@ -1,0 +1,97 @@
+/** Blocking commands against a node whose queue the test controls. See also coordination.test.ts. */
+import { expect, it, onTestFinished } from 'vitest';
+import { BLOCKING_COMMAND_NAMES } from '../../src/client/blocking.js';
+import { connect } from '../../src/client/connect.js';
+import { RkvError } from '../../src/common/errors.js';
+import { COMMAND_TABLE } from '../../src/kv/commands/table.js';
+import { startFakeNode } from './support/fake-node.js';
+import { until } from './support/harness.js';
+
+async function setUp() {
+  /** The function that gives each current waiter its turn. */
+  const waiters = new Set<() => void>();
+  const node = await startFakeNode({
+    awaitTurn(_command, _plan, _user, onTurn) {
+      let cancel = (): void => undefined;
+      const result = new Promise<null>((resolve) => {
+        const wake = () => void onTurn().then(cancel);
+        waiters.add(wake);
+        cancel = () => {
+          waiters.delete(wake);
+          resolve(null);
+        };
+      });
+      return { result, isRegistered: true, cancel };
+    },
+  });
+  const client = await connect({ endpoints: [node.address] });
+  onTestFinished(() => client.close().then(() => node.close()));
+  const wake = async (): Promise<void> => {
+    await until(() => waiters.size === 1);
+    for (const waiter of waiters) waiter();
+  };
+  return { node, client, waiters, wake };
+}
+
+it('knows every blocking command', () => {
+  const blocking = COMMAND_TABLE.filter(({ flags }) => flags.includes('blocking'));
+  expect(BLOCKING_COMMAND_NAMES).toEqual(new Set(blocking.map(({ name }) => name)));
+});
+
+it('returns an element that it was taking when the signal aborted', async () => {
+  const { node, client, wake } = await setUp();
+  const controller = new AbortController();
+  const popped = client.call('BLPOP', ['q', 0], { signal: controller.signal });
+  await until(() => node.store.replies.size === 1);
+  node.store.keyspace.run('rpush', 'q', 'a');
+  node.setHandler((request, respond, store) => {
+    controller.abort();
+    respond(store.run(request));
+  });
+  await wake();
+  expect(String(await popped)).toBe('q,a');
+});
+
+it('takes one element if the reply to its attempt is lost', async () => {
+  const { node, client, wake } = await setUp();
+  const popped = client.call('BLPOP', ['q', 0]);
+  await until(() => node.store.replies.size === 1);
+  node.store.keyspace.run('rpush', 'q', 'a', 'b');
+  node.setHandler((request, respond, store) => {
+    store.run(request);
+    node.setHandler(null);
+    respond(new RkvError('OUTCOME_UNKNOWN', 'lost'));
+  });
+  await wake();
+  expect(String(await popped)).toBe('q,a');
+  expect(await client.call('LLEN', ['q'])).toBe(1);
+});
+
+it('waits again if another client was faster, and leaves the queue when the client closes', async () => {
+  const { node, client, waiters, wake } = await setUp();
+  const popped = client.call('BLPOP', ['q', 0]).catch((error) => error);
+  await wake();
+  const [first] = waiters;
+  await until(() => waiters.size === 1 && !waiters.has(first!));
+  expect(node.requests).toHaveLength(2);
+  await client.close();
+  expect(await popped).toMatchObject({ code: 'CANCELLED' });
+  await until(() => waiters.size === 0);
+});
+
+it('returns nil only if the keys are empty after the timeout', async () => {
+  const { node, client } = await setUp();
+  expect(await client.call('BLPOP', ['q', 0.01])).toBeNull();
+  node.setHandler((request, respond, store) => {
+    respond(store.run(request));
+    node.setHandler(null);
+    store.keyspace.run('rpush', 'q', 'unannounced');
+  });
+  expect(String(await client.call('BLPOP', ['q', 0.01]))).toBe('q,unannounced');
+});
+
+it('does not wait without BLOCK, or with invalid arguments', async () => {
+  const { client } = await setUp();
+  expect(await client.call('XREAD', ['STREAMS', 'block', '0'])).toBeNull();
+  await expect(client.call('BLPOP', ['q', -1])).rejects.toThrow('timeout is negative');
+});
