@@ -24,7 +24,7 @@
  * Linearizability does not need this order, since a write without a reply may take effect at any later
  * time. It is best effort: input that the node has not examined claims nothing.
  *
- * @see docs/adr/0046-abandoned-writes.md
+ * @see docs/internals/connections.md#abandoned-writes
  */
 
 import { isArrayReply, type Reply } from '../api/reply.js';
