@@ -8,7 +8,7 @@ import { transferTimeoutFlag } from '../../src/cli/transfer.js';
 import type { AdminClient } from '../../src/client/admin.js';
 import { systemClock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
-import { GIB, parseBytes } from '../../src/config/units.js';
+import { GIB, parseBytes, parseDurationFlag } from '../../src/config/units.js';
 import type { ArchiverEvent } from '../../src/tools/archive/events.js';
 import { describePoint } from '../../src/tools/archive/point-id.js';
 
@@ -26,6 +26,22 @@ const sizeFlag = Flags.custom<number>({
       'USAGE',
       `--${name}: invalid size '${text}'; use a value like 500MiB or 2GiB`,
     );
+  },
+});
+
+/** A duration that decides what is deleted. A bare 7 could mean seconds or days, so it needs a unit. */
+const periodFlag = Flags.custom<number>({
+  helpValue: '<time>',
+  parse: async (text, _context, { name }) => {
+    const value = text.trim();
+    if (/^[\d.]+$/.test(value))
+      throw new RkvError(
+        'USAGE',
+        `--${name}: '${value}' needs a unit, such as ${value}d or ${value}h`,
+      );
+    const ms = parseDurationFlag(`--${name}`, value);
+    if (ms >= 1) return ms;
+    throw new RkvError('USAGE', `--${name}: the duration must be at least 1ms, got '${value}'`);
   },
 });
 
@@ -62,11 +78,12 @@ export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
   };
   static override baseFlags = { ...ClientCommand.baseFlags, timeout: transferTimeoutFlag };
   static override flags = {
-    retain: durationFlag({
-      description: 'How far back points are kept (default: 7d)',
+    retain: periodFlag({
+      description:
+        'How far back points are kept, with a unit. At least --full-every. (default: 7d, or --full-every if longer)',
     }),
-    'full-every': durationFlag({
-      description: 'Time between full backups (default: 1d)',
+    'full-every': periodFlag({
+      description: 'Time between full backups, with a unit (default: 1d)',
     }),
     'verify-every': durationFlag({
       description:
@@ -94,7 +111,18 @@ export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
     const { archive } = this.args;
     if (archive === '') this.usageError("the archive's location is empty: is a variable unset?");
     if (archive === '-') this.usageError('an archive is a directory or an s3:// URL, not stdout');
+    const { fullEveryMs, retainMs } = this.#schedule;
+    if (retainMs < fullEveryMs)
+      this.usageError(
+        '--retain cannot be shorter than --full-every, which is 1d by default',
+        'raise --retain or lower --full-every; the unit m is minutes, and d is days',
+      );
     await this.withClient(({ admin }) => this.#follow(admin, archive));
+  }
+
+  get #schedule(): { readonly fullEveryMs: number; readonly retainMs: number } {
+    const { 'full-every': fullEveryMs = DAY_MS, retain } = this.flags;
+    return { fullEveryMs, retainMs: retain ?? Math.max(7 * DAY_MS, fullEveryMs) };
   }
 
   /** Runs the archiver until a termination signal. Throws like `Archiver.run` and `Archive.openFor`. */
@@ -105,8 +133,7 @@ export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
     const { openDestination } = await import('../../src/tools/archive/open-destination.js');
     const options = {
       intervalMs: flags.interval ?? DEFAULT_MARK_INTERVAL_MS,
-      fullEveryMs: flags['full-every'] ?? DAY_MS,
-      retainMs: flags.retain ?? 7 * DAY_MS,
+      ...this.#schedule,
       verifyEveryMs: flags['verify-every'] ?? DAY_MS / 4,
       spoolDirectory: flags['spool-dir'] ?? tmpdir(),
       spoolBytes: flags['spool-size'] ?? GIB,
