@@ -15,7 +15,7 @@ import {
 export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
   static override summary = 'Back up a running cluster to a file';
   static override description =
-    'Saves all databases, loaded scripts, functions, users and idempotency records, but no settings or watch history. ' +
+    'Saves all databases, loaded scripts, functions, users, cluster settings and idempotency records, but no watch history. ' +
     'The keys of all shards are captured at the same ' +
     'moment, which pauses writes briefly. The file appears only when it is complete. Exits with 7 ' +
     'if it already exists, or if a restore is unfinished. With -, the summary goes to stderr.\n\n' +
@@ -66,13 +66,12 @@ export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
       if (this.flags['no-record'] || isIncomplete) return written;
       // Failing here would make a pipeline discard a good backup.
       await admin.backup.record().catch(({ message }: Error) => {
-        this.note(`warning: the backup is complete, but the metrics do not show it: ${message}`);
+        this.warn(`the backup is complete, but the metrics do not show it: ${message}`);
       });
       return written;
     });
-    if (isIncomplete) this.note(INCOMPLETE_WARNING);
-    if (backup.manifest.keys === 0)
-      this.note('warning: the cluster has no keys; keep your earlier backups');
+    if (isIncomplete) this.warn(INCOMPLETE_WARNING);
+    if (backup.manifest.keys === 0) this.warn('the cluster has no keys; keep your earlier backups');
     const summary = { ...backupSummary(backup), pausedMs: backup.pausedMs };
     const views = { text: () => `wrote ${isStdout ? 'stdout' : file}: ${describeBackup(backup)}` };
     if (isStdout) process.stderr.write(await render(summary, views, this.format, false));

@@ -1,5 +1,6 @@
 import { Flags } from '@oclif/core';
 import { MAX_USER_DATABASE } from '../../src/api/limits.js';
+import { printToStderr } from '../../src/cli/output.js';
 import {
   dryRunFlag,
   isRefusal,
@@ -11,7 +12,7 @@ import {
   withAdvice,
   withSamePoint,
 } from '../../src/cli/restore-command.js';
-import { printAboveProgress, withTransferProgress } from '../../src/cli/transfer.js';
+import { withTransferProgress } from '../../src/cli/transfer.js';
 import { toByteKey } from '../../src/common/bytes.js';
 
 export default class BackupRestoreKeys extends RestoreCommand<typeof BackupRestoreKeys> {
@@ -83,13 +84,19 @@ export default class BackupRestoreKeys extends RestoreCommand<typeof BackupResto
       const state = `the ${isDryRun ? 'dry run' : 'restore'} is unfinished`;
       const rerun = RERUN + withSamePoint(point);
       const start = () =>
-        OnlineRestore.start(client, backup, { existing, isDryRun, onExisting, now: Date.now });
+        OnlineRestore.start(client, backup, {
+          existing,
+          isDryRun,
+          onExisting,
+          now: () => client.clusterTime(),
+        });
       const restore = await withAdvice(state, rerun, start, isRefusal);
       const keys = await withAdvice(state, rerun, async () => {
         if (!isDryRun) await Promise.all([prepared.libraries.load(), prepared.users.add()]);
         const counts = await withTransferProgress(isDryRun ? 'counting' : 'restoring', (report) =>
           restore.run(report),
         );
+        await prepared.settings.restore(backup.manifest);
         // An earlier index would slow the writes down, and answer from a part of the keys.
         await prepared.indexes.restore(backup.searchIndexes);
         return counts;
@@ -104,7 +111,7 @@ export default class BackupRestoreKeys extends RestoreCommand<typeof BackupResto
   }
 
   readonly #listExisting = (key: string): void =>
-    printAboveProgress(this.structured ? JSON.stringify({ existing: key }) : `existing ${key}`);
+    printToStderr(this.structured ? JSON.stringify({ existing: key }) : `existing ${key}`);
 
   get #selection() {
     const { prefix = '', database = null } = this.flags;

@@ -9,12 +9,11 @@ import {
   withSamePoint,
 } from '../../src/cli/restore-command.js';
 import { toByteKey } from '../../src/common/bytes.js';
-import { ERRORS } from '../../src/common/errors.js';
 
 export default class BackupRestoreMetadata extends RestoreCommand<typeof BackupRestoreMetadata> {
-  static override summary = 'Restore only users, function libraries or search indexes';
+  static override summary = 'Restore only users, function libraries, search indexes or settings';
   static override description =
-    'Needs at least one of --add-users, --functions and --indexes. The cluster keeps serving, and its keys do not change. ' +
+    'Needs at least one of --add-users, --functions, --indexes and --settings. The cluster keeps serving, and its keys do not change. ' +
     'Neither do the users that it already has.';
   static override examples = [
     '<%= config.bin %> backup restore-metadata monday.rkvb --add-users',
@@ -24,8 +23,9 @@ export default class BackupRestoreMetadata extends RestoreCommand<typeof BackupR
   static override flags = { ...restoreFlags, 'dry-run': dryRunFlag };
 
   async run(): Promise<void> {
-    if (!this.flags['add-users'] && !this.flags.functions && !this.flags.indexes)
-      this.usageError('pass at least one of --add-users, --functions and --indexes');
+    const { 'add-users': addsUsers, functions, indexes, settings } = this.flags;
+    if (!addsUsers && !functions && !indexes && !settings)
+      this.usageError('pass at least one of --add-users, --functions, --indexes and --settings');
     await this.restoreFrom(this.args.source, {
       check: (client) => this.checkServing(client),
       restore: (input) => this.#restore(input),
@@ -41,9 +41,9 @@ export default class BackupRestoreMetadata extends RestoreCommand<typeof BackupR
         if (!this.flags['dry-run'])
           await Promise.all([prepared.libraries.load(), prepared.users.add()]);
         await prepared.indexes.restore(backup.searchIndexes);
+        await prepared.settings.restore(backup.manifest);
       });
       await this.report(file, prepared, { kind: 'online', keys: null }, point);
-      if (prepared.indexes.report.failed.length > 0) this.setExitCode(ERRORS.CONFLICT.exitCode);
     });
   }
 }

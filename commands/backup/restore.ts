@@ -26,9 +26,11 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
     'restore finishes; if it is interrupted, run the same command again. Exits with 7 if the ' +
     'cluster has keys and with 8 if the file is damaged, in both cases without writing anything. ' +
     'A pipe is verified while it is loaded, so a damaged one leaves the restore unfinished. ' +
-    'Function libraries are loaded as with --functions update, and search indexes as with --indexes replace. For a cluster that has keys, use "rkv backup restore-keys".\n\n' +
+    'Function libraries are loaded as with --functions update, search indexes as with --indexes replace, and cluster settings as with --settings. ' +
+    'If a user, library, index or setting is left out and no flag has asked for that, it restores the rest and exits with 7. For a cluster that has keys, use "rkv backup restore-keys".\n\n' +
     'From an archive, it first replays the changes up to a point into a temporary backup. It exits with 1 if there is no such point, ' +
     'and never chooses another one. It exits with 7, and lists the candidates, if a jump of the clocks or a copy of the cluster makes the point ambiguous. ' +
+    'Without --at, it also exits with 7 if the latest point follows a flush or another loss of keys. ' +
     'To resume an interrupted restore, pass the ID that it printed to --at.';
   static override examples = [
     '<%= config.bin %> backup restore monday.rkvb',
@@ -43,7 +45,7 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
       description: 'Save the point as a backup file instead of restoring it. Needs no cluster.',
       helpValue: '<file>',
       helpGroup: 'ARCHIVE',
-      exclusive: ['add-users', 'functions', 'indexes'],
+      exclusive: ['add-users', 'functions', 'indexes', 'settings'],
     }),
     force: Flags.boolean({
       description: 'With --to-file, replace the file if it exists',
@@ -78,7 +80,7 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
     this.note(`replaying the archive up to ${selected.description}`);
     const backup = await selected.save(output, this.flags.force, this.scratchDir);
     const { path, point } = backup;
-    if (backup.isIncomplete) this.note(INCOMPLETE_WARNING);
+    if (backup.isIncomplete) this.warn(INCOMPLETE_WARNING);
     const lines = [`wrote ${path}: ${describeBackup(backup)}`, ...describePointReport(point)];
     await this.print({ ...backupSummary(backup), point }, { text: () => lines.join('\n  ') });
   }
@@ -94,7 +96,7 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
 
   async #restore(input: RestoreInput): Promise<void> {
     const { AS_BACKUP_USER, restoreBackup } = await import('../../src/tools/backup/backup.js');
-    if (input.isIncomplete) this.note(INCOMPLETE_WARNING);
+    if (input.isIncomplete) this.warn(INCOMPLETE_WARNING);
     const rerunWith = withSamePoint(input.point);
     const options = {
       timeoutMs: this.timeoutMs,
@@ -102,10 +104,19 @@ export default class BackupRestore extends RestoreCommand<typeof BackupRestore> 
       rerunWith,
     };
     await this.withClient(async (client) => {
-      const prepared = await this.prepare(client, { functions: 'update', indexes: 'replace' });
+      const prepared = await this.prepare(client, {
+        functions: 'update',
+        indexes: 'replace',
+        settings: true,
+      });
       const load = () =>
         withTransferProgress('restoring', (onProgress) =>
-          restoreBackup(client.admin.backup, input, { ...options, ...prepared, onProgress }),
+          restoreBackup(client.admin.backup, input, {
+            ...options,
+            ...prepared,
+            clusterTime: client.clusterTime(),
+            onProgress,
+          }),
         );
       const backup = await withAdvice(
         'the restore may be unfinished',

@@ -13,7 +13,8 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
   static override summary = 'Check that a backup or an archive is complete and undamaged';
   static override description =
     'Reads the whole backup and needs no cluster. Exits with 8 if it is truncated or altered. ' +
-    'For an archive, it reads every chain, names the last good point after damage, and exits with 1 if there is no point yet.';
+    'For an archive, it reads every chain, and names the last good point after damage. ' +
+    'It fails whenever the latest point cannot be restored: with 1 until its full backup is stored, and with 7 if the archive is forked.';
   static override examples = [
     '<%= config.bin %> backup verify monday.rkvb',
     '<%= config.bin %> backup verify s3://bucket/rkv',
@@ -41,7 +42,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
           report({ bytes });
         }),
       );
-      for (const warning of warnings) this.note(`warning: ${warning}`);
+      for (const warning of warnings) this.warn(warning);
       const cluster = archive.identity.clusterName;
       const chains = ranges.map(({ first, last }) => ({
         chain: first.chain,
@@ -64,7 +65,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     const backup = await withTransferProgress('verifying', (onProgress) =>
       verifyBackup(this.args.file, onProgress),
     );
-    if (backup.isIncomplete) this.note(INCOMPLETE_WARNING);
+    if (backup.isIncomplete) this.warn(INCOMPLETE_WARNING);
     await this.print(backupSummary(backup), { text: () => `ok: ${describeBackup(backup)}` });
   }
 }

@@ -24,6 +24,8 @@ export interface FeedVersion {
   readonly feed: string;
   /** Counts the renewals of the lease. */
   readonly renewals: number;
+  /** The cluster that has this history. Absent below cluster version 15. */
+  readonly clusterUid?: string | undefined;
 }
 
 export interface RenewArchiveRequest {
@@ -71,6 +73,8 @@ export interface ReadChangesReply {
   readonly gap: 'none' | 'possible' | 'certain';
   /** Increases with every change to the users. */
   readonly usersVersion: number;
+  /** Increases with every change to the cluster settings. */
+  readonly settingsVersion: number;
   /** Whether a FLUSHDB or FLUSHALL is waiting for this node to take a mark. */
   readonly isFlushWaiting: boolean;
 }

@@ -2,11 +2,19 @@
 import { RkvError } from '../common/errors.js';
 import type { UserRecord } from './users.js';
 
+/** A cluster setting, with its value as on the command line. */
+export interface BackupSetting {
+  readonly name: string;
+  readonly value: string;
+}
+
 /** Describes the state that a backup captured. */
 export interface BackupManifest {
   /** Unique to this backup. */
   readonly id: string;
   readonly clusterName: string;
+  /** Tells clusters of the same name apart. Absent below cluster version 15. */
+  readonly clusterUid?: string | undefined;
   /** Unix time in milliseconds. */
   readonly createdAt: number;
   /** Unix time minus cluster time, in milliseconds. The times in chunks are in cluster time. */
@@ -17,6 +25,8 @@ export interface BackupManifest {
   readonly keys: number;
   /** Includes password hashes. */
   readonly users: readonly UserRecord[];
+  /** All cluster settings, sorted by name. Absent if a node of a release before 1.1.0 made the manifest. */
+  readonly settings?: { readonly values: readonly BackupSetting[] } | undefined;
   /** The lowest cluster version that can hold the data. Backups of format 3 may lack it. */
   readonly clusterVersion?: number | undefined;
 }

@@ -1,5 +1,5 @@
 /** The output of `rkv backup list`. */
-import type { Archive } from '../tools/archive/archive.js';
+import { type Archive, missingChain } from '../tools/archive/archive.js';
 import { findBurstStart } from '../tools/archive/flush-burst.js';
 import { describeFork, FORK_REMEDY } from '../tools/archive/forks.js';
 import type { ArchiveListing, Flush } from '../tools/archive/listing.js';
@@ -34,6 +34,7 @@ export const listingSummary = ({ location, identity }: Archive, listing: Archive
     segmentBytes,
     problem,
   })),
+  lostChain: listing.lostChain,
   ...gapsSummary(listing),
   forks: listing.forks.map(describeFork),
   flushes: listing.flushes.map(({ time, database, before }) => ({
@@ -46,7 +47,7 @@ export const listingSummary = ({ location, identity }: Archive, listing: Archive
 
 /** @param now - Unix time in milliseconds. */
 export function listingText(summary: ReturnType<typeof listingSummary>, now: number): string {
-  const { archive, cluster, chains, forks, flushes, beforeLastBurst } = summary;
+  const { archive, cluster, chains, lostChain, forks, flushes, beforeLastBurst } = summary;
   const last = chains.findLast((chain) => chain.last !== null)?.last;
   const state =
     forks.length > 0
@@ -66,6 +67,7 @@ export function listingText(summary: ReturnType<typeof listingSummary>, now: num
       CHANGES: ({ segmentBytes }) => formatSize(segmentBytes),
     }),
     ...chains.flatMap(({ problem }) => (problem === null ? [] : `warning: ${problem}`)),
+    ...(lostChain === null ? [] : [`warning: ${missingChain(lostChain).message}`]),
     ...gapWarnings(summary),
     ...forks.map((fork) => `warning: ${fork}; ${FORK_REMEDY}`),
   ];

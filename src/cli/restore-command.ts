@@ -3,11 +3,12 @@ import { tmpdir } from 'node:os';
 import { Args, type Command, Flags, type Interfaces } from '@oclif/core';
 import { isUnfinished, restoreInProgress } from '../api/backup.js';
 import type { Client } from '../client/client.js';
-import { RkvError } from '../common/errors.js';
+import { ERRORS, RkvError } from '../common/errors.js';
 import type { BackupFile } from '../tools/backup/backup.js';
 import type { IndexedBackup, KeySelection } from '../tools/backup/indexed-backup.js';
 import type { IndexPolicy, IndexRestore } from '../tools/backup/indexes.js';
 import type { LibraryPolicy, LibraryRestore } from '../tools/backup/libraries.js';
+import type { SettingRestore } from '../tools/backup/settings.js';
 import type { UserRestore } from '../tools/backup/users.js';
 import { ClientCommand } from './client-command.js';
 import { exitOnSignal } from './exit.js';
@@ -42,12 +43,14 @@ interface Preparation {
   readonly users: UserRestore;
   readonly libraries: LibraryRestore;
   readonly indexes: IndexRestore;
+  readonly settings: SettingRestore;
 }
 
-/** What a command does without `--functions` and `--indexes`. By default, it loads neither. */
+/** What a command does without `--functions`, `--indexes` and `--settings`. By default, it loads none. */
 interface DefaultPolicies {
   readonly functions?: LibraryPolicy;
   readonly indexes?: IndexPolicy;
+  readonly settings?: boolean;
 }
 
 /**
@@ -93,6 +96,7 @@ export const restoreFlags = {
   ...pointFlags,
   'add-users': Flags.boolean({
     description: 'Add the users that the cluster lacks, including any that were deleted on purpose',
+    allowNo: true,
   }),
   functions: Flags.option({
     description:
@@ -104,6 +108,10 @@ export const restoreFlags = {
       "Create the search indexes, and keep or replace the cluster's of the same name; or create none",
     options: ['keep', 'replace', 'none'] as const,
   })(),
+  settings: Flags.boolean({
+    description: 'Apply the cluster settings that do not depend on machines',
+    allowNo: true,
+  }),
 };
 
 export const dryRunFlag = Flags.boolean({ description: 'Only report what would change' });
@@ -153,8 +161,8 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
     const { SelectedPoint } = await import('./selected-point.js');
     const { withArchive } = await import('../tools/archive/with-archive.js');
     await withArchive(location, async (archive) => {
-      const point = await SelectedPoint.find(archive, this.#flags.at ?? { kind: 'latest' });
-      for (const warning of point.warnings) this.note(`warning: ${warning}`);
+      const point = await SelectedPoint.find(archive, this.#flags.at);
+      for (const warning of point.warnings) this.warn(warning);
       await use(point);
     });
   }
@@ -189,7 +197,7 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
         bytes: file.length,
       };
     });
-    if (backup.isIncomplete) this.note(INCOMPLETE_WARNING);
+    if (backup.isIncomplete) this.warn(INCOMPLETE_WARNING);
     return { backup, file: { path, manifest: backup.manifest, bytes } };
   }
 
@@ -203,18 +211,23 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
   protected async prepare(client: Client, defaults: DefaultPolicies = {}): Promise<Preparation> {
     const { IndexRestore } = await import('../tools/backup/indexes.js');
     const { LibraryRestore } = await import('../tools/backup/libraries.js');
+    const { SettingRestore } = await import('../tools/backup/settings.js');
     const { UserRestore } = await import('../tools/backup/users.js');
-    const { functions, 'add-users': addsMissing } = this.#flags;
+    const { functions, 'add-users': addsMissing = false } = this.#flags;
+    const options = { isDryRun: this.#flags['dry-run'] === true, timeoutMs: this.timeoutMs };
     const { cluster } = await client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
     const users = new UserRestore(client.admin.users, { addsMissing, timeoutMs: this.timeoutMs });
     const libraries = new LibraryRestore(client, functions ?? defaults.functions ?? null);
-    const indexes = new IndexRestore(client, this.#flags.indexes ?? defaults.indexes ?? 'none', {
-      isDryRun: this.#flags['dry-run'] === true,
-      timeoutMs: this.timeoutMs,
-    });
+    const indexes = new IndexRestore(
+      client,
+      this.#flags.indexes ?? defaults.indexes ?? 'none',
+      options,
+    );
+    const isWanted = this.#flags.settings ?? defaults.settings ?? false;
+    const settings = new SettingRestore(client.admin, { ...options, isWanted });
     await users.list();
     if (functions !== undefined) await libraries.checkRights();
-    return { clusterVersion: cluster.version, users, libraries, indexes };
+    return { clusterVersion: cluster.version, users, libraries, indexes, settings };
   }
 
   /** Decides which of the backup's users and libraries a serving cluster gets. Writes nothing. */
@@ -232,18 +245,39 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
     return prepared;
   }
 
+  /**
+   * Describes what the command was to restore, but has not. A full restore is to bring back everything,
+   * so whatever it skips counts, unless a flag has asked for that.
+   */
+  #shortfalls({ kind, users, functions, indexes, settings }: RestoreReport): string[] {
+    const flags = this.#flags;
+    const unasked = (flag: unknown, skipped: readonly string[]): readonly string[] =>
+      kind === 'full' && flag === undefined ? skipped : [];
+    return [
+      ...unasked(flags['add-users'], users.skipped).map(
+        (name) =>
+          `the user '${name}' was not added, because the cluster has other users; choose with --add-users or --no-add-users`,
+      ),
+      ...unasked(flags.functions, functions.skipped).map(
+        (name) =>
+          `the library '${name}' was not loaded, because it conflicts with another; choose with --functions`,
+      ),
+      ...indexes.failed.map(({ name, reason }) => `cannot create the index '${name}': ${reason}`),
+      ...(settings?.failed ?? []).map(({ name, reason }) => `cannot set ${name}: ${reason}`),
+    ];
+  }
+
+  /** Prints the result, and sets the exit code to 7 if a part of the backup is not restored. */
   protected async report(
     backup: BackupFile,
-    { users, libraries, indexes }: Preparation,
+    { users, libraries, indexes, settings }: Preparation,
     result: Pick<RestoreReport, 'kind' | 'keys'>,
     point: PointReport | undefined,
   ): Promise<void> {
     for (const { name, enabled, noPassword } of users.added) {
       if (enabled && noPassword)
-        this.note(`warning: the backup's user '${name}' can log in without a password`);
+        this.warn(`the backup's user '${name}' can log in without a password`);
     }
-    for (const { name, reason } of indexes.report.failed)
-      this.note(`warning: cannot create the index '${name}': ${reason}`);
     const restore: RestoreReport = {
       ...result,
       dryRun: this.#flags['dry-run'] === true,
@@ -253,7 +287,11 @@ export abstract class RestoreCommand<T extends typeof Command> extends ClientCom
       },
       functions: libraries.report,
       indexes: indexes.report,
+      settings: settings.report,
     };
+    const shortfalls = this.#shortfalls(restore);
+    for (const shortfall of shortfalls) this.warn(shortfall, 'CONFLICT');
+    if (shortfalls.length > 0) this.setExitCode(ERRORS.CONFLICT.exitCode);
     await this.print(
       { ...backupSummary(backup), ...(point && { file: point.archive, point }), restore },
       { text: () => describeRestore(backup, restore, point) },

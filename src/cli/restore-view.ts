@@ -1,8 +1,10 @@
 /** Reports what a restore did with each kind of state. */
+import type { BackupSetting } from '../api/backup.js';
 import type { BackupFile } from '../tools/backup/backup.js';
 import type { IndexReport } from '../tools/backup/indexes.js';
 import type { LibraryReport } from '../tools/backup/libraries.js';
 import type { OnlineResult } from '../tools/backup/online-restore.js';
+import type { SettingReport } from '../tools/backup/settings.js';
 import { count, describeBackup } from './transfer.js';
 
 /** The `restore` field of the structured output. */
@@ -14,6 +16,8 @@ export interface RestoreReport {
   readonly users: { readonly added: readonly string[]; readonly skipped: readonly string[] };
   readonly functions: LibraryReport;
   readonly indexes: IndexReport;
+  /** Null if the backup does not record settings. */
+  readonly settings: SettingReport | null;
 }
 
 /** The `point` field of the structured output. */
@@ -41,12 +45,11 @@ const OTHER_STATE = {
   full: [
     "scripts: the backup's were added",
     "idempotency records: replaced with the backup's",
-    'settings: unchanged',
     'watches: must start again without their resume tokens',
     'revisions and fencing tokens: continue above those of earlier clusters',
   ],
   online: [
-    'scripts and settings: unchanged',
+    'scripts: unchanged',
     'idempotency records: unchanged, so a repeated request is not applied again',
     'watches: see ordinary writes',
     "revisions and fencing tokens: continue from this cluster's, not from the backup's",
@@ -65,6 +68,20 @@ function describeNames(
   return (parts.join('; ') || 'unchanged') + advice;
 }
 
+function describeSettings(report: SettingReport | null, command: string): string[] {
+  if (report === null) return ['settings: unchanged, since this backup does not record them'];
+  const pairs = (settings: readonly BackupSetting[]): string[] =>
+    settings.map(({ name, value }) => `${name}=${value}`);
+  const { restored, skipped, failed, machineSpecific } = report;
+  const lists = { restored: pairs(restored), skipped: pairs(skipped), failed: pairs(failed) };
+  const lines = [`settings: ${describeNames(lists, 'to apply them', command)}`];
+  if (machineSpecific.length > 0)
+    lines.push(
+      `settings that depend on the machines: skipped ${pairs(machineSpecific).join(', ')} (to apply one: rkv config set NAME VALUE)`,
+    );
+  return lines;
+}
+
 function describeKeys({ resumed, locks, ...outcomes }: OnlineResult): string[] {
   const parts = Object.entries(outcomes).map(
     ([outcome, keys]) => `${keys.toLocaleString('en-US')} ${outcome}`,
@@ -80,7 +97,7 @@ function describeKeys({ resumed, locks, ...outcomes }: OnlineResult): string[] {
 
 export function describeRestore(
   backup: BackupFile,
-  { kind, dryRun, keys, users, functions, indexes }: RestoreReport,
+  { kind, dryRun, keys, users, functions, indexes, settings }: RestoreReport,
   point?: PointReport,
 ): string {
   const source = point ? `${point.archive} --at ${point.id}` : 'FILE';
@@ -94,6 +111,7 @@ export function describeRestore(
     `users: ${describeNames(users, 'to add them all to a cluster that has users, with their old passwords or none, even if deleted on purpose', `${withoutKeys} --add-users`)}`,
     `function libraries: ${describeNames({ ...functions }, 'to load them, deleting any that conflict', `${withoutKeys} --functions replace`)}`,
     `search indexes: ${describeNames(indexNames, 'to create them, replacing any of the same name', `${withoutKeys} --indexes replace`)}`,
+    ...describeSettings(settings, `${withoutKeys} --settings`),
     ...OTHER_STATE[kind],
   ].join('\n  ');
 }

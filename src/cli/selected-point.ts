@@ -1,69 +1,35 @@
 /** Turns the point that a restore command was asked for into a backup file. */
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { RkvError } from '../common/errors.js';
 import type { Archive } from '../tools/archive/archive.js';
 import type { FoundPoint } from '../tools/archive/chain-search.js';
 import { findPoint, type PointTarget } from '../tools/archive/find-point.js';
-import { findBurstStart } from '../tools/archive/flush-burst.js';
 import {
-  type ArchiveListing,
-  type ChainSummary,
-  type Flush,
-  listArchive,
-} from '../tools/archive/listing.js';
+  afterOtherHistory,
+  doubtsAfterReplay,
+  doubtsBeforeReplay,
+  peakKeysOf,
+} from '../tools/archive/latest-doubts.js';
+import { type ArchiveListing, listArchive } from '../tools/archive/listing.js';
 import { withNearestPoint } from '../tools/archive/nearest-point.js';
 import { openStretchEnd } from '../tools/archive/point-gaps.js';
 import { describePoint, formatPointId } from '../tools/archive/point-id.js';
 import { backupIdOf } from '../tools/archive/replayer.js';
 import { withScratchDirectory } from '../tools/archive/scratch.js';
 import { writePoint } from '../tools/archive/write-point.js';
-import { SHRINK_FACTOR } from '../tools/backup/prune.js';
 import { createOutputFile, fileError } from '../tools/output-file.js';
 import { exitOnSignal, exitQuietlyOnSignal } from './exit.js';
 import type { PointBackup } from './restore-view.js';
 import { formatDuration } from './status-view.js';
 import { withTransferProgress } from './transfer.js';
 
-/** The latest point is rarely the one that an operator wants after a flush. */
-function warnOfFlush(flushes: readonly Flush[], latest: FoundPoint): string[] {
-  // A flush comes after the latest point only if that is its point before. Its time may be later anyway,
-  // if the clocks were set back.
-  const flush = flushes.findLast(
-    ({ time, before }) => time <= latest.time || before.time !== latest.time,
-  );
-  if (flush === undefined) return [];
-  const command = flush.database === null ? 'FLUSHALL' : `FLUSHDB of database ${flush.database}`;
-  const first = findBurstStart(flushes, flush);
-  const burst = first
-    ? `, or for those before the burst of flushes that it ends, --at ${formatPointId(first.before)}`
-    : '';
-  return [
-    `the latest point follows a ${command} at ${new Date(flush.time).toISOString()}; for the keys before it, pass --at ${formatPointId(flush.before)}${burst}`,
-  ];
-}
-
-/** An archiver that outlives the loss of all disks goes on to archive the empty cluster. */
-function warnOfLoss(chains: readonly ChainSummary[], latest: FoundPoint): string[] {
-  const keys = chains.find(({ chain }) => chain === latest.chain)?.points?.peakKeys ?? Infinity;
-  const larger = chains
-    .flatMap(({ points }) => points ?? [])
-    .findLast(({ last, peakKeys }) => last.chain < latest.chain && peakKeys > SHRINK_FACTOR * keys);
-  if (larger === undefined) return [];
-  const { last, peakKeys } = larger;
-  return [
-    `the number of keys peaked at ${keys} in the latest chain, but at ${peakKeys} in chain ${last.chain}, which ends at ${describePoint(last)}; if keys were lost, pass that point or an earlier one to --at`,
-  ];
-}
-
-/** A copy of the cluster that takes over an unused archive cannot be told from a rollback. */
-function warnOfOtherHistory(chains: readonly ChainSummary[], point: FoundPoint): string[] {
-  const ranges = chains.flatMap(({ points }) => points ?? []);
-  const feed = ranges.find(({ last }) => last.chain === point.chain)?.feed;
-  const other = ranges.findLast((range) => range.feed !== feed && range.last.chain < point.chain);
-  if (feed === undefined || other === undefined) return [];
-  return [
-    `point ${formatPointId(point)} does not continue chain ${other.last.chain}: the cluster was recovered, rolled back, recreated or unfollowed, or a copy of it took over the archive; for the end of that chain, pass --at ${formatPointId(other.last)}`,
-  ];
+/** @throws {RkvError} `CONFLICT` if there is a doubt about the latest point. */
+function requireChoice(doubts: readonly string[]): void {
+  if (doubts.length === 0) return;
+  throw new RkvError('CONFLICT', `choose a point with --at: ${doubts.join('; ')}`, {
+    hint: 'to restore the latest point nevertheless, pass --at latest',
+  });
 }
 
 function warnOfOpenStretch({ end }: ArchiveListing): string[] {
@@ -77,30 +43,39 @@ export class SelectedPoint {
   readonly warnings: readonly string[];
   readonly #archive: Archive;
   readonly #point: FoundPoint;
+  /** What the number of replayed keys is compared with. 0 if the operator has chosen the point. */
+  readonly #peakKeys: number;
 
-  private constructor(archive: Archive, point: FoundPoint, warnings: readonly string[]) {
+  private constructor(
+    archive: Archive,
+    point: FoundPoint,
+    warnings: readonly string[],
+    peakKeys = 0,
+  ) {
     this.#archive = archive;
     this.#point = point;
     this.warnings = warnings;
+    this.#peakKeys = peakKeys;
   }
 
-  /** Throws like `findPoint`. */
-  static async find(archive: Archive, target: PointTarget): Promise<SelectedPoint> {
+  /**
+   * @param choice - The value of `--at`. Without one, it takes the latest point.
+   * @throws {RkvError} `CONFLICT` without a choice if keys were lost before the latest point, which a
+   *   replay may also find; the errors of `findPoint`.
+   */
+  static async find(archive: Archive, choice: PointTarget | undefined): Promise<SelectedPoint> {
+    const target = choice ?? { kind: 'latest' };
     const point = await findPoint(archive, target).catch(async (error: unknown) => {
       throw await withNearestPoint(archive, target, error);
     });
     if (target.kind === 'id') return new SelectedPoint(archive, point, []);
     const listing = await listArchive(archive);
-    const { chains, flushes } = listing;
     if (target.kind === 'time')
-      return new SelectedPoint(archive, point, warnOfOtherHistory(chains, point));
-    const warnings = [
-      ...warnOfFlush(flushes, point),
-      ...warnOfLoss(chains, point),
-      ...warnOfOtherHistory(chains, point),
-      ...warnOfOpenStretch(listing),
-    ];
-    return new SelectedPoint(archive, point, warnings);
+      return new SelectedPoint(archive, point, afterOtherHistory(listing.chains, point));
+    const warnings = warnOfOpenStretch(listing);
+    if (choice !== undefined) return new SelectedPoint(archive, point, warnings);
+    requireChoice(doubtsBeforeReplay(listing, point));
+    return new SelectedPoint(archive, point, warnings, peakKeysOf(listing, point));
   }
 
   /** Names the point, and for a requested time says how far back it is. */
@@ -156,6 +131,7 @@ export class SelectedPoint {
         now: Date.now,
         withProgress: withTransferProgress,
       });
+      requireChoice(doubtsAfterReplay(backup.manifest.keys, this.#peakKeys));
       const point = {
         archive: archive.location,
         id: formatPointId(this.#point),

@@ -70,6 +70,7 @@ export const backupSummary = ({ path, manifest, bytes }: BackupFile) => ({
   file: path,
   id: manifest.id,
   cluster: manifest.clusterName,
+  clusterUid: manifest.clusterUid ?? null,
   createdAt: new Date(manifest.createdAt).toISOString(),
   revision: manifest.revision,
   keys: manifest.keys,
@@ -88,7 +89,7 @@ export const allowIncompleteFlag = Flags.boolean({
 });
 
 export const INCOMPLETE_WARNING =
-  'warning: this copy was taken during an online restore, so it may lack keys';
+  'this copy was taken during an online restore, so it may lack keys';
 
 /** The error of a backup or an export without `--allow-incomplete`. */
 export const partlyRestored = (): RkvError =>

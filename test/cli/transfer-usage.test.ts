@@ -8,6 +8,10 @@ const commands = await loadCliCommands();
 it.each([
   ['backup create', 's3://b/p', 'rkv backup follow s3://b/p'],
   ['backup follow', '-', 'not stdout'],
+  ['backup follow', 'archive --retain 7', "--retain: '7' needs a unit, such as 7d"],
+  ['backup follow', 'archive --full-every 1', "--full-every: '1' needs a unit"],
+  ['backup follow', 'archive --retain 1m', '--retain cannot be shorter than --full-every'],
+  ['backup follow', 'archive --retain 2d --full-every 3d', 'cannot be shorter'],
   ['backup restore', 'missing.rkvb --to-file copy', '--to-file needs an archive'],
   ['backup restore', 'missing.rkvb --existing keep', 'Nonexistent flag: --existing'],
   ['backup restore-keys', 'missing.rkvb', 'Missing required flag existing'],
@@ -16,7 +20,7 @@ it.each([
   [
     'backup restore-metadata',
     'missing.rkvb',
-    'pass at least one of --add-users, --functions and --indexes',
+    'pass at least one of --add-users, --functions, --indexes and --settings',
   ],
   ['import', '--from redis://h --follow', 'Nonexistent flag: --follow'],
   ['migrate follow', '--again', 'Missing required flag from'],

@@ -62,12 +62,15 @@ it('refuses a file, an unknown point and a cluster with keys before any replay',
   }
 });
 
-it('warns that the latest point follows a flush, and names one that has the keys', async () => {
-  const { stdout, stderr } = await sandbox.rkv(
-    backup('restore-keys archive --existing keep --dry-run'),
-  );
+it('needs --at after a flush, and names a point that has the keys', async () => {
+  for (const words of ['restore archive --to-file flushed', 'restore-metadata archive --settings'])
+    expect(await sandbox.rkv(backup(words))).toMatchObject(failure(7, 'pass --at latest'));
+  const dryRun = 'restore-keys archive --existing keep --dry-run';
+  const { code, stderr } = await sandbox.rkv(backup(dryRun));
+  expect(code).toBe(7);
+  const { stdout } = await sandbox.rkv(backup(`${dryRun} --at latest`));
   expect(stdout).toContain(`point: ${formatPointId(recording.flushAll.point)} (`);
-  const [, advice] = /follows a FLUSHALL .* pass (--at \w+)/.exec(stderr)!;
+  const [, advice] = /follows a FLUSHALL .*? pass (--at \w+)/.exec(stderr)!;
   await sandbox.json(
     backup(`restore-keys archive ${advice} --existing keep --prefix logged:part:`),
   );
@@ -99,7 +102,9 @@ it('cleans up after a signal, and resumes the same point', async () => {
   child.kill('SIGTERM');
   expect(await closed).toEqual([143, null]);
   expect(stderr).toContain(`again with --at ${id}`);
-  expect(await sandbox.rkv(restore('archive'))).toMatchObject(failure(7, 'is unfinished'));
+  expect(await sandbox.rkv(restore('archive --at latest'))).toMatchObject(
+    failure(7, 'is unfinished'),
+  );
 
   expect(await sandbox.json(restore(`archive --at ${id}`))).toMatchObject({
     keys: recording.twoShards.keys,
@@ -117,7 +122,9 @@ it('verifies an archive, and saves nothing from a damaged one', async () => {
   truncateSync(sandbox.path('archive/chain-000001/full.rkvb'), 5000);
   const damaged = failure(8, 'no point that can be restored');
   expect(await sandbox.rkv(['backup', 'verify', 'archive'])).toMatchObject(damaged);
-  expect(await sandbox.rkv(restore('archive --to-file partial'))).toMatchObject(damaged);
+  expect(await sandbox.rkv(restore('archive --at latest --to-file partial'))).toMatchObject(
+    damaged,
+  );
   expect(readdirSync(sandbox.path()).filter((name) => name.startsWith('partial'))).toEqual([]);
   truncateSync(sandbox.path('archive/chain-000001/0000000001.rkvs'), 10);
   expect(await sandbox.rkv(['backup', 'list', 'archive', '--key', 'full:hash'])).toMatchObject({

@@ -260,7 +260,7 @@ it('needs the admin right, and adds users only to a cluster that has none', asyn
   await current.users.add(operator.user, { rights: ['admin'], password: operator.password });
   await current.users.remove('app');
   await client.call('FLUSHALL', []);
-  await sandbox.json(['backup', 'restore', 'users', '--user', operator.user], {
+  await sandbox.json(['backup', 'restore', 'users', '--no-add-users', '--user', operator.user], {
     env: { ...env, RKV_PASSWORD: operator.password },
   });
   // Unlike the CLI, this call sends all users.

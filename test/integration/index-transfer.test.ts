@@ -84,10 +84,13 @@ it('restores the indexes of a backup, and resolves conflicts as it is told', asy
   await run('FLUSHALL');
   for (let i = 1; i < MAX_INDEXES; i++) await run(`FT.CREATE ${i} PREFIX 1 none: SCHEMA a TAG`);
   const reason = expect.stringContaining(`${MAX_INDEXES}`);
-  expect(await restore('restore full.rkvb')).toEqual(
+  const partial = await rkv.sandbox.rkv(cli('backup restore full.rkvb --json'));
+  expect(partial).toMatchObject(failed(7, "cannot create the index 'totals'"));
+  expect(JSON.parse(partial.stdout).restore.indexes).toEqual(
     only({ added: ['orders'], failed: [{ name: 'totals', reason }] }),
   );
   expect(await rkv.target.dbsize()).toBe(3);
+  expect(await rkv.sandbox.rkv(cli(`backup ${online}`))).toMatchObject(failed(7, "'totals'"));
 });
 
 it('archives the indexes of every point', async () => {

@@ -1,5 +1,6 @@
 /** Interrupts both kinds of restore at each of their requests, and does what the command then advises. */
 
+import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -17,7 +18,7 @@ import type { Client } from '../../src/client/client.js';
 import { RkvError } from '../../src/common/errors.js';
 import { planPrune } from '../../src/tools/backup/prune.js';
 import { type CommandResult, runCommand } from '../cli/support/run.js';
-import { type LocalCluster, PROJECT, useSandbox } from './support.js';
+import { type LocalCluster, PROJECT, useSandbox, waitFor } from './support.js';
 
 const LIST = Array.from({ length: 2100 }, (_, i) => `${i}`);
 const library = (name: string): string =>
@@ -259,13 +260,14 @@ it('starts an online restore over after a second FLUSHALL', async () => {
 it('applies a repeated request if, and only if, the restored data lacks it', async () => {
   await put('late');
   await redis.flushall();
-  await succeed(...full());
+  await succeed(...full(), '--functions', 'keep');
   for (const key of ['early', 'late']) expect((await put(key)).ok).toBe(true);
   expect(await redis.mget('early', 'late')).toEqual([null, 'put']);
 });
 
 it('keeps a renamed library, and says how to replace it', async () => {
-  const report = await succeed(...full());
+  const { code, stdout: report, stderr } = await backup(...full());
+  expect([code, stderr]).toEqual([7, expect.stringContaining("'original' was not loaded")]);
   expect(await redis.fcall('f', 0)).toBe('renamed');
   await redis.set('user:1', 'new');
   expect(await succeed(...suggested(report))).toContain('added original; deleted renamed');
@@ -313,6 +315,56 @@ it('restores the largest member online', { tags: ['nightly'] }, async () => {
   expect(await redis.zscore('jobs', member)).toBe('7');
 });
 
+it("judges expiry by the cluster's clock, although that of the CLI is a day ahead", async () => {
+  const now = Date.now;
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 86_400_000);
+  await succeed(...online('keep')).finally(() => clock.mockRestore());
+  await expectData('old');
+});
+
+const notifications = async () =>
+  ((await redis.config('GET', 'notify-keyspace-events')) as string[])[1];
+
+it('brings back the settings that do not depend on machines, and reports the others', async () => {
+  const saved = sandbox.path('settings.rkvb');
+  await redis.config('SET', 'notify-keyspace-events', 'Ex', 'maxclients', '500');
+  await sandbox.json(['backup', 'create', saved, ...endpoints()]);
+  await redis.config('SET', 'notify-keyspace-events', '', 'maxclients', '600');
+  const advice = await succeed('restore', saved, '--no-settings');
+  expect(await notifications()).toBe('');
+  expect(advice).toContain('restore-metadata FILE --settings');
+  await succeed('restore-metadata', saved, '--settings');
+  expect(await notifications()).toBe('xE');
+
+  await redis.config('SET', 'notify-keyspace-events', '');
+  const report = await succeed('restore', saved);
+  expect(report).toMatch(
+    /settings: restored notifyKeyspaceEvents=\w+\n.*skipped maxConnections=500/,
+  );
+  expect(await notifications()).toBe('xE');
+  expect(await redis.config('GET', 'maxclients')).toEqual(['maxclients', '600']);
+});
+
+it('restores the settings from an archive, and needs --at after a flush inside MULTI', async () => {
+  const archive = sandbox.path('archive');
+  await redis.mset('a', 1, 'b', 2);
+  const archiver = sandbox.start(['backup', 'follow', archive, ...endpoints()]);
+  const closed = once(archiver, 'close');
+  await waitFor('the full backup', () => existsSync(join(archive, 'chain-000001/full.stored')));
+  await redis.config('SET', 'notify-keyspace-events', 'Kg');
+  await redis.multi().flushall().exec();
+  archiver.kill('SIGTERM');
+  await closed;
+  await redis.config('SET', 'notify-keyspace-events', '');
+  expect(await backup('restore', archive)).toMatchObject({
+    code: 7,
+    stderr: expect.stringContaining('fell from 2 to 0'),
+  });
+  expect(await notifications()).toBe('');
+  await succeed('restore', archive, '--at', 'latest');
+  expect(await notifications()).toBe('gK');
+});
+
 // Last, because access control cannot be turned off.
 it('revives a deleted user only on request', async () => {
   const password = 'the-password';
@@ -327,10 +379,15 @@ it('revives a deleted user only on request', async () => {
   await sandbox.json(['backup', 'create', file, '--force', ...endpoints()], {
     env: { RKV_PASSWORD: password },
   });
-  for (const args of [full(), online('keep')]) {
+  for (const [args, expected] of [
+    [full(), 7],
+    [[...full(), '--no-add-users'], 0],
+    [online('keep'), 0],
+  ] as const) {
     await redis.acl('DELUSER', 'former');
     await redis.flushall();
-    const report = await succeed(...args);
+    const { code, stdout: report } = await backup(...args);
+    expect(code).toBe(expected);
     expect(await redis.acl('USERS')).toEqual(['admin']);
     await succeed(...suggested(report));
     expect(await redis.acl('USERS')).toEqual(['admin', 'former']);

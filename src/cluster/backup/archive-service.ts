@@ -19,12 +19,14 @@ import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
+import { settingsVersion } from '../metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
 import type { ChangeBuffer } from './change-buffer.js';
 import { readRecords } from './change-record.js';
 import { ChangeRecorder } from './change-recorder.js';
+import { withUid } from './cluster-uid.js';
 import type { FlushMarks } from './flush-marks.js';
 import { Position } from './position.js';
 
@@ -128,14 +130,15 @@ export class ArchiveService {
     if ((request.damage ?? '').length > MAX_DAMAGE_LENGTH)
       throw new RkvError('USAGE', `damage must have at most ${MAX_DAMAGE_LENGTH} characters`);
     const before = await readLatestMetadata(this.#deps, timeoutMs);
+    await withUid(this.#deps, before, timeoutMs);
     const newFeed = asBuffer(randomBytes(8)).toString('hex');
     const command = { op: 'renew-archive', ...request, at: this.#now(), newFeed } as const;
     accepted(await metaClient.propose(command, timeoutMs));
     // A full backup may follow at once, before every leader has applied the lease.
     if (before.archive?.owner !== owner)
       await Promise.all(this.#callLiveNodes(this.#startRecording, null));
-    const { archive } = await readLatestMetadata(this.#deps, timeoutMs);
-    return { feed: archive?.feed ?? '', renewals: archive?.renewals ?? 0 };
+    const { archive, uid } = await readLatestMetadata(this.#deps, timeoutMs);
+    return { feed: archive?.feed ?? '', renewals: archive?.renewals ?? 0, clusterUid: uid };
   }
 
   /**
@@ -158,9 +161,12 @@ export class ArchiveService {
     const { meta, flushMarks } = this.#deps;
     const position = new Position(request.after);
     const offers = await this.#collectOffers(request);
-    const usersVersion = meta.metadata.users?.version ?? 0;
+    const versions = {
+      usersVersion: meta.metadata.users?.version ?? 0,
+      settingsVersion: settingsVersion(meta.metadata.settings ?? []),
+    };
     if (offers.some(({ hasDiverged }) => hasDiverged))
-      return { records: EMPTY_BYTES, gap: 'certain', usersVersion, isFlushWaiting: false };
+      return { records: EMPTY_BYTES, gap: 'certain', ...versions, isFlushWaiting: false };
     const gap = findGap(position, offers, offers.length === meta.metadata.nodes.length);
     const parts: Uint8Array[] = [];
     let bytes = 0;
@@ -178,7 +184,7 @@ export class ArchiveService {
     return {
       records: Buffer.concat(parts),
       gap,
-      usersVersion,
+      ...versions,
       isFlushWaiting: flushMarks.onPoll(),
     };
   }

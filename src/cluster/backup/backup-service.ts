@@ -6,16 +6,19 @@
  */
 
 import { MAX_MARK_PAUSE_MS, type Mark } from '../../api/archive.js';
-import type { OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
+import type { BackupSetting, OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
 import { errorReply, type Reply, unwrapReply } from '../../api/reply.js';
 import { asBuffer } from '../../common/bytes.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { type NodeId, shardId } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
+import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';
 import type { RemoteCall } from '../peers/messenger.js';
 import { BackupPart, type BackupServiceDeps, type CapturedShard, notReady } from './backup-part.js';
+import { withUid } from './cluster-uid.js';
 import { coversEveryBucketOnce } from './position.js';
 
 /** Each `step` calls the `BackupPart` method of the same name on the receiving node. */
@@ -35,6 +38,12 @@ const MIN_RETRY_MS = 100;
 /** A view keeps deleted data on disk, so one that is no longer read is closed. */
 const IDLE_TIMEOUT_MS = 60_000;
 const MAX_OPEN_PARTS = 16;
+const METADATA_TIMEOUT_MS = 4000;
+
+const settingsOf = ({ settings = [] }: ClusterMetadata): BackupSetting[] =>
+  settings
+    .flatMap(({ name, value }) => (value === null ? [] : { name, value }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
 
 export class BackupService {
   readonly #deps: BackupServiceDeps;
@@ -122,7 +131,8 @@ export class BackupService {
 
   async #attempt(pauseMs: number, isMark: boolean): Promise<OpenedBackup> {
     const { clock, meta, raftStore, randomBytes } = this.#deps;
-    const users = await this.#deps.users.records();
+    const latest = await readLatestMetadata(this.#deps, METADATA_TIMEOUT_MS);
+    const metadata = await withUid(this.#deps, latest, METADATA_TIMEOUT_MS);
     const nodes = this.#leaders();
     const id = asBuffer(randomBytes(8)).toString('hex');
     const callAll = (request: PartRequest) =>
@@ -145,12 +155,14 @@ export class BackupService {
       const writeTimes = shards.map(({ clusterTime }) => clusterTime);
       const manifest = {
         id,
-        clusterName: meta.metadata.clusterName,
+        clusterName: metadata.clusterName,
+        clusterUid: metadata.uid,
         createdAt: Math.max(raftStore.clusterClock.now(), ...writeTimes) + wallOffsetMs,
         wallOffsetMs,
         revision: Math.max(...shards.map(({ revision }) => revision)),
         keys: shards.reduce((sum, { keys }) => sum + keys, 0),
-        users,
+        users: metadata.users?.records ?? [],
+        settings: { values: settingsOf(metadata) },
         // This node's metadata may lag, but every directory records a version before any leader uses it.
         clusterVersion: this.#deps.dataDir.identity.clusterVersion,
       };

@@ -45,6 +45,8 @@ export interface ChainDamage {
 export interface Heartbeat {
   /** The last version of the feed that the archiver has seen. */
   readonly version: FeedVersion;
+  /** The chain that has the last point, which reveals the loss of its directory. */
+  readonly chain?: number | undefined;
   /** Differs in every heartbeat. */
   readonly token: string;
   /** Set in the last heartbeat of an archiver that has stopped in good order. */
@@ -303,11 +305,16 @@ export class Archive {
 
   /** Returns null if there is no heartbeat, or if it is damaged. The next one replaces it. */
   async readHeartbeat(): Promise<Heartbeat | null> {
-    const { version, token, isLast } =
+    const { version, chain, token, isLast } =
       parseJson<Heartbeat>(await this.#destination.read(HEARTBEAT)) ?? {};
     const isValid = typeof version?.feed === 'string' && Number.isSafeInteger(version.renewals);
     return isValid && typeof token === 'string'
-      ? { version, token, isLast: isLast === true }
+      ? {
+          version,
+          chain: Number.isSafeInteger(chain) ? chain : undefined,
+          token,
+          isLast: isLast === true,
+        }
       : null;
   }
 
@@ -337,3 +344,6 @@ export class Archive {
 
 export const missingFull = (chain: number): RkvError =>
   new RkvError('CORRUPT', `${pathOf(chain, FULL)} is missing or unfinished`);
+
+export const missingChain = (chain: number): RkvError =>
+  new RkvError('CORRUPT', `${directoryOf(chain)} is missing, and had the archive's latest point`);

@@ -33,7 +33,7 @@ import { writeBackup } from '../../cluster/backup/backup-stream.js';
 import { Position } from '../../cluster/backup/position.js';
 import { sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
-import { type ChainOutline, feedOf, isReadable } from './chain-outline.js';
+import { type ArchiveOutline, feedOf, isReadable } from './chain-outline.js';
 import { ChainWriter } from './chain-writer.js';
 import { ChangeReader } from './change-reader.js';
 import { type ArchiverContext, CALL_TIMEOUT_MS, toCurable } from './context.js';
@@ -119,9 +119,9 @@ export class Archiver {
     const known = await this.#location.inspect();
     if (!(await this.#lease.acquire(known, signal))) return null;
     try {
-      const chains = await this.#location.claim(signal);
-      if (chains === null) return null;
-      this.#resume(chains);
+      const outline = await this.#location.claim(signal);
+      if (outline === null) return null;
+      this.#resume(outline);
       while (!signal.aborted) await this.#step();
       await this.#finish();
       await this.#location.signOff();
@@ -139,10 +139,14 @@ export class Archiver {
   /**
    * Reopens the newest chain of this cluster's feed that has a full backup, even if another feed has
    * newer ones. If there is none, or it is damaged, no chain opens, and the loop starts a new one.
-   *
-   * @param outlines - The archive's chains, newest first.
    */
-  #resume(outlines: readonly ChainOutline[]): void {
+  #resume({ outlines, lostChain }: ArchiveOutline): void {
+    if (lostChain !== null) {
+      // Reusing the number would give the IDs of the lost points to others.
+      this.#nextChainNumber = lostChain + 1;
+      this.#warn('gap', `chain ${lostChain} is missing; starting a new chain`);
+      return;
+    }
     const { feed } = this.#lease.version;
     const stored = outlines.filter(({ files }) => files.fullBytes !== null);
     // An unreadable chain does not tell its feed, so it may be ours.
@@ -168,6 +172,7 @@ export class Archiver {
     };
     this.#chains.open(chain);
     this.#chains.advanceLastPoint(chain);
+    void this.#location.nameChain(files.chain);
     this.#inform('resumed', `continuing after ${describePoint(state.lastPoint)}`);
   }
 
@@ -437,6 +442,8 @@ export class Archiver {
       await admin.backup.release(opened.manifest.id).catch(() => undefined);
       return this.#onFullFailed(toRkvError(thrown));
     }
+    // The older chain must keep receiving changes until the loss of this one would show.
+    if (chain.status === 'awaiting-full') await this.#location.nameChain(number);
     // Pruning can find the backup, and verify it, before the destination's reply to the upload arrives.
     if (chain.status === 'abandoned') return;
     chain.status = 'restorable';

@@ -1,6 +1,6 @@
 /** What a listing and the first and last segment tell about each chain. The segments in between are not read. */
 import { RkvError } from '../../common/errors.js';
-import { type Archive, type ChainFiles, toDamage } from './archive.js';
+import { type Archive, type ChainFiles, type Heartbeat, toDamage } from './archive.js';
 import type { Segment, SegmentHeader } from './segment.js';
 
 export interface ChainOutline {
@@ -56,4 +56,23 @@ export async function readOutlines(archive: Archive): Promise<ChainOutline[]> {
     outlines.push(...(await Promise.all(batch.map((chain) => readOutline(archive, chain)))));
   }
   return outlines;
+}
+
+/** What an archive has, and what it is known to lack. */
+export interface ArchiveOutline {
+  /** Newest first. */
+  readonly outlines: readonly ChainOutline[];
+  /** The chain that has the latest point according to the heartbeat, if it is gone. Otherwise null. */
+  readonly lostChain: number | null;
+  readonly heartbeat: Heartbeat | null;
+}
+
+/** Like `readOutlines`. See docs/internals/archive.md#a-missing-chain. */
+export async function outlineArchive(archive: Archive): Promise<ArchiveOutline> {
+  // The heartbeat is written after the chain that it names, so it must be read before the listing.
+  const heartbeat = await archive.readHeartbeat();
+  const outlines = await readOutlines(archive);
+  const named = heartbeat?.chain ?? null;
+  const exists = outlines.some((outline) => outline.files.chain === named && isPresent(outline));
+  return { outlines, lostChain: exists ? null : named, heartbeat };
 }

@@ -48,8 +48,8 @@ export class ChangeReader {
   #timeouts = 0;
   /** When the current run of possible gaps began, in monotonic time. */
   #possibleGapSince: number | null = null;
-  /** From the last reply. */
-  #usersVersion: number | null = null;
+  /** The sum of the versions of the users and the settings, from the last reply. */
+  #metadataVersion: number | null = null;
 
   /** @param marks - Is told when a reply calls for an early mark. */
   constructor(context: ArchiverContext, lease: Lease, marks: Marks) {
@@ -106,10 +106,11 @@ export class ChangeReader {
     return { bytes: reply.records.length, isGap: this.#trackGap(reply) };
   }
 
-  #requestMarks({ usersVersion, isFlushWaiting }: ReadChangesReply): void {
-    // Changes to the users are in no record. They reach the archive only with a mark.
-    if (this.#usersVersion !== null && usersVersion !== this.#usersVersion) this.#marks.expedite();
-    this.#usersVersion = usersVersion;
+  #requestMarks({ usersVersion, settingsVersion, isFlushWaiting }: ReadChangesReply): void {
+    // Changes to users and settings are in no record. They reach the archive only with a mark.
+    const version = usersVersion + settingsVersion;
+    if (this.#metadataVersion !== null && version !== this.#metadataVersion) this.#marks.expedite();
+    this.#metadataVersion = version;
     this.#marks.isFlushWaiting = isFlushWaiting;
   }
 

@@ -22,7 +22,13 @@
 import { extraPointAgeMs } from '../../api/archive.js';
 import { RkvError } from '../../common/errors.js';
 import { type Archive, missingFull, toDamage } from './archive.js';
-import { type ChainOutline, feedOf, isReadable, type ReadableChain } from './chain-outline.js';
+import {
+  type ArchiveOutline,
+  type ChainOutline,
+  feedOf,
+  isReadable,
+  type ReadableChain,
+} from './chain-outline.js';
 import {
   type FoundPoint,
   lacksChanges,
@@ -189,9 +195,10 @@ function uncoveredError(chains: readonly ReadableChain[], time: number): RkvErro
 /** Throws like `findPoint`. */
 export async function findByTime(
   archive: Archive,
-  outlines: readonly ChainOutline[],
+  outline: ArchiveOutline,
   time: number,
 ): Promise<FoundPoint> {
+  const { outlines } = outline;
   const chains = outlines.filter(isReadable);
   const latest = latestChain(outlines);
   const candidates: Match[] = [];
@@ -202,7 +209,7 @@ export async function findByTime(
   }
   checkNotForked(outlines, candidates, time);
   const [found] = candidates;
-  if (time > endTimeOf(latest) && !found?.next) checkNothingLater(outlines, latest);
+  if (time > endTimeOf(latest) && !found?.next) checkNothingLater(outline, latest);
   if (found === undefined) {
     if (latest === null) throw new RkvError('NOT_FOUND', `${archive.location} has no point yet`);
     throw suggestions.length > 0 ? skippedError(time, suggestions) : uncoveredError(chains, time);

@@ -1,8 +1,14 @@
 /** Chooses the latest point. It goes by the order of the changes, since their Unix times may be wrong. */
 import { RkvError } from '../../common/errors.js';
-import { type Archive, missingFull } from './archive.js';
-import { type ChainOutline, feedOf, isReadable, type ReadableChain } from './chain-outline.js';
-import { type FoundPoint, lastPointClusterTime, searchChain } from './chain-search.js';
+import { type Archive, missingChain, missingFull } from './archive.js';
+import {
+  type ArchiveOutline,
+  type ChainOutline,
+  feedOf,
+  isReadable,
+  type ReadableChain,
+} from './chain-outline.js';
+import { lastPointClusterTime } from './chain-search.js';
 import { type Branch, describeFork, FORK_REMEDY, type Fork, findForks, forksOf } from './forks.js';
 import { describePoint } from './point-id.js';
 import type { Point } from './segment.js';
@@ -28,9 +34,10 @@ export function latestChain(outlines: readonly ChainOutline[]): ReadableChain | 
 
 /** Throws `CORRUPT` if a chain that cannot be restored has, or may have, later points than `latest`. */
 export function checkNothingLater(
-  outlines: readonly ChainOutline[],
+  { outlines, lostChain }: ArchiveOutline,
   latest: ReadableChain | null,
 ): void {
+  if (lostChain !== null) throw missingChain(lostChain);
   for (const outline of outlines) {
     const { files, endDamage } = outline;
     if (files.chain < (latest?.files.chain ?? 0)) return;
@@ -58,15 +65,12 @@ export function forkError(
   );
 }
 
-/** Throws like `findPoint`. */
-export async function findLatest(
-  archive: Archive,
-  outlines: readonly ChainOutline[],
-): Promise<FoundPoint> {
-  const latest = latestChain(outlines);
-  const forks = latest === null ? [] : forksOf(findForks(outlines), feedOf(latest));
+/** Returns the chain that has the latest point. Throws like `findPoint`. */
+export function findLatestChain(archive: Archive, outline: ArchiveOutline): ReadableChain {
+  const latest = latestChain(outline.outlines);
+  const forks = latest === null ? [] : forksOf(findForks(outline.outlines), feedOf(latest));
   if (forks.length > 0) throw forkError(forks, lastPointOf);
-  checkNothingLater(outlines, latest);
+  checkNothingLater(outline, latest);
   if (latest === null) throw new RkvError('NOT_FOUND', `${archive.location} has no point yet`);
-  return (await searchChain(archive, latest.files, {})).point;
+  return latest;
 }

@@ -29,10 +29,10 @@
  */
 import { RkvError } from '../../common/errors.js';
 import { type Archive, missingFull } from './archive.js';
-import { isPresent, readOutlines } from './chain-outline.js';
+import { isPresent, outlineArchive } from './chain-outline.js';
 import { type FoundPoint, searchChain } from './chain-search.js';
 import { findByTime } from './find-by-time.js';
-import { findLatest } from './find-latest.js';
+import { findLatestChain } from './find-latest.js';
 import { formatPointId, type PointId } from './point-id.js';
 
 export type PointTarget =
@@ -70,8 +70,7 @@ async function findById(archive: Archive, id: PointId): Promise<FoundPoint> {
  */
 export async function findPoint(archive: Archive, target: PointTarget): Promise<FoundPoint> {
   if (target.kind === 'id') return findById(archive, target);
-  const outlines = await readOutlines(archive);
-  return target.kind === 'time'
-    ? findByTime(archive, outlines, target.time)
-    : findLatest(archive, outlines);
+  const outline = await outlineArchive(archive);
+  if (target.kind === 'time') return findByTime(archive, outline, target.time);
+  return (await searchChain(archive, findLatestChain(archive, outline).files, {})).point;
 }

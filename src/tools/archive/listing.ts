@@ -2,7 +2,7 @@
 import { RkvError } from '../../common/errors.js';
 import { overlaps } from '../../kv/watch/selector.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
-import { type ChainOutline, isPresent, readOutlines } from './chain-outline.js';
+import { type ChainOutline, isPresent, outlineArchive } from './chain-outline.js';
 import { lastPointClusterTime } from './chain-search.js';
 import { latestChain } from './find-latest.js';
 import { type Fork, findForks } from './forks.js';
@@ -105,19 +105,23 @@ export interface ArchiveListing {
   readonly chains: ChainSummary[];
   readonly flushes: Flush[];
   readonly forks: readonly Fork[];
+  /** See `ArchiveOutline.lostChain`. */
+  readonly lostChain: number | null;
   /** The last segment of the chain that has the latest point. */
   readonly end: SegmentHeader | null;
 }
 
 /** Throws only if the destination fails. */
 export async function listArchive(archive: Archive): Promise<ArchiveListing> {
-  const outlines = (await readOutlines(archive)).filter(isPresent);
+  const { outlines: all, lostChain } = await outlineArchive(archive);
+  const outlines = all.filter(isPresent);
   const found = [];
   for (const outline of outlines) found.unshift(await summarize(archive, outline));
   return {
     chains: found.map(({ summary }) => summary),
     flushes: groupFlushes(found.flatMap(({ parts }) => parts)),
     forks: findForks(outlines),
+    lostChain,
     end: latestChain(outlines)?.tail.header ?? null,
   };
 }

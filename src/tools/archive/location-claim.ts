@@ -21,7 +21,7 @@ import { ARCHIVE_LEASE_MS, type FeedVersion } from '../../api/archive.js';
 import { type PeriodicTask, pollUntil, repeat, sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Heartbeat } from './archive.js';
-import { type ChainOutline, isPresent, readOutlines } from './chain-outline.js';
+import { type ArchiveOutline, isPresent, outlineArchive } from './chain-outline.js';
 import type { ArchiverContext } from './context.js';
 import { FailureReporter } from './events.js';
 import type { Lease } from './lease.js';
@@ -46,6 +46,8 @@ export class LocationClaim {
   #lastWrite: Promise<unknown> = Promise.resolve();
   /** The heartbeat that `inspect` found, and when. */
   #inspected: { readonly token: string; readonly at: number } | null = null;
+  /** See `Heartbeat.chain`. Until this archiver has a point, it is that of the previous one. */
+  #chain: number | undefined;
   #uptimeAtClaim = { uptimeMs: 0, at: 0 };
 
   constructor(context: ArchiverContext, lease: Lease) {
@@ -71,14 +73,14 @@ export class LocationClaim {
    * Makes this archiver the location's writer. Call right after acquiring the lease, since the previous
    * archiver may have written until then. Writes nothing to the destination if it fails.
    *
-   * @returns The archive's chains, newest first, or null if the signal came first.
+   * @returns The archive's chains, or null if the signal came first.
    * @throws {RkvError} `CONFLICT` if another archiver is still writing to the location.
    */
-  async claim(signal: AbortSignal): Promise<ChainOutline[] | null> {
+  async claim(signal: AbortSignal): Promise<ArchiveOutline | null> {
     const { archive, clock } = this.#context;
     const acquired = this.#lease.version;
-    const heartbeat = await archive.readHeartbeat();
-    const chains = (await readOutlines(archive)).filter(isPresent);
+    const { outlines, heartbeat, lostChain } = await outlineArchive(archive);
+    const chains = outlines.filter(isPresent);
     const headers = chains.flatMap(({ tail }) => tail?.header ?? []);
     const uptimeMs = Math.max(0, ...headers.map((header) => header.uptimeMs ?? 0));
     this.#uptimeAtClaim = { uptimeMs, at: clock.monotonic() };
@@ -93,8 +95,19 @@ export class LocationClaim {
     else if (heartbeat !== null || chains.length > 0) await this.#watchOtherFeed(heartbeat, signal);
     if (signal.aborted) return null;
     await archive.initialize();
+    this.#chain = heartbeat?.chain;
     this.#startHeartbeats();
-    return chains;
+    return { outlines: chains, heartbeat, lostChain };
+  }
+
+  /**
+   * Makes the heartbeats name the chain that has the last point. Resolves once one has tried to. Never
+   * rejects, since the next heartbeat tries again.
+   */
+  async nameChain(chain: number): Promise<void> {
+    if (chain === this.#chain) return;
+    this.#chain = chain;
+    await this.#writeHeartbeat(false).catch(() => undefined);
   }
 
   release(): void {
@@ -105,8 +118,7 @@ export class LocationClaim {
   async signOff(): Promise<void> {
     this.release();
     let isDone = false;
-    void this.#lastWrite
-      .then(() => this.#writeHeartbeat(true))
+    void this.#writeHeartbeat(true)
       .catch(() => undefined)
       .then(() => {
         isDone = true;
@@ -168,19 +180,24 @@ export class LocationClaim {
     return null;
   }
 
+  /** Waits for earlier writes, which could otherwise overwrite this one with the name of an older chain. */
   #writeHeartbeat(isLast: boolean): Promise<void> {
-    const { version } = this.#lease;
-    return this.#context.archive.writeHeartbeat({ version, token: randomUUID(), isLast });
+    const write = this.#lastWrite.then(() => {
+      const { version } = this.#lease;
+      const heartbeat = { version, chain: this.#chain, token: randomUUID(), isLast };
+      return this.#context.archive.writeHeartbeat(heartbeat);
+    });
+    this.#lastWrite = write.catch(() => undefined);
+    return write;
   }
 
   #startHeartbeats(): void {
     const failures = new FailureReporter(this.#context, 'write the heartbeat');
     this.#heartbeats = repeat(this.#context.clock, async (task) => {
-      this.#lastWrite = this.#writeHeartbeat(false).then(
+      await this.#writeHeartbeat(false).then(
         () => failures.onSuccess(),
         (thrown: unknown) => task.isStopped || failures.onFailure(toRkvError(thrown).message),
       );
-      await this.#lastWrite;
       return HEARTBEAT_MS;
     });
   }

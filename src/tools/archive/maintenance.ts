@@ -8,7 +8,7 @@ import { MAX_DAMAGE_LENGTH } from '../../api/archive.js';
 import { Backoff } from '../../common/backoff.js';
 import { toRkvError } from '../../common/errors.js';
 import { type ChainDamage, type ChainFiles, missingFull } from './archive.js';
-import { type ChainOutline, readOutlines } from './chain-outline.js';
+import { type ChainOutline, outlineArchive } from './chain-outline.js';
 import type { ArchiverContext } from './context.js';
 import type { ArchiverEvent } from './events.js';
 import { describeFork, FORK_REMEDY, findForks, forksOf } from './forks.js';
@@ -131,11 +131,12 @@ export class Maintenance {
         await archive.markDamaged(chain, damage);
         this.#unmarked.delete(chain);
       }
-      const outlines = this.#withoutRivals(await readOutlines(archive));
+      const outline = await outlineArchive(archive);
+      const outlines = this.#withoutRivals(outline.outlines);
       await this.#reportDamage(outlines);
       const isSound = (files: ChainFiles) => this.#isSound(files);
       const rules = { retainMs: options.retainMs, now: clock.wall(), isSound };
-      for await (const chain of pruneChains(archive, outlines, rules)) {
+      for await (const chain of pruneChains(archive, { ...outline, outlines }, rules)) {
         this.#emit('info', 'pruned', `deleted chain ${chain}, which is no longer needed`);
         // The status must forget the chain's damage.
         if (this.#lease.damage) this.surveySoon();

@@ -294,7 +294,7 @@ export class Replayer {
         },
       );
     }
-    this.#lastMark = { ...mark, users: mark.users ?? this.#lastMark.users };
+    this.#lastMark = { ...this.#lastMark, ...mark };
     this.#clusterRevision = Math.max(this.#clusterRevision, mark.revision);
   }
 }

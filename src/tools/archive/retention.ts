@@ -5,10 +5,11 @@
  * would not do, and neither would cluster time. If a single node and its archiver boot with their clock
  * a month ahead, both of those call every chain a month old. The uptime cannot jump.
  */
+import type { FeedVersion } from '../../api/archive.js';
 import { RkvError } from '../../common/errors.js';
 import { SHRINK_FACTOR } from '../backup/prune.js';
 import { type Archive, type ChainFiles, toDamage } from './archive.js';
-import type { ChainOutline } from './chain-outline.js';
+import type { ArchiveOutline, ChainOutline } from './chain-outline.js';
 
 export interface RetentionRules {
   /** Counts back from the archive's last point. By the wall clocks, it counts from `now` if that is earlier. */
@@ -31,6 +32,8 @@ interface Moment {
 interface ChainExtent {
   readonly end: Moment;
   readonly peakKeys: number;
+  /** Null if nothing can be restored from the chain. */
+  readonly origin: Partial<FeedVersion> | null;
 }
 
 interface KeptChain extends ChainExtent {
@@ -48,13 +51,25 @@ const laterOf = (a: Moment, b: Moment): Moment => ({
 
 async function readExtent(archive: Archive, { files, tail }: ChainOutline): Promise<ChainExtent> {
   if (tail !== null) {
-    const { state, uptimeMs = 0 } = tail.header;
-    return { end: { time: state.lastPoint.time, uptimeMs }, peakKeys: state.peakKeys };
+    const { state, uptimeMs = 0, version } = tail.header;
+    const end = { time: state.lastPoint.time, uptimeMs };
+    if (files.fullBytes === null) return { end, peakKeys: 0, origin: null };
+    return { end, peakKeys: state.peakKeys, origin: version };
   }
   // The full backup can still be restored as a file, so it may be the last copy of its keys.
   const manifest = await archive.readManifest(files.chain).catch(toDamage);
-  if (manifest instanceof RkvError) return { end: { time: 0, uptimeMs: 0 }, peakKeys: 0 };
-  return { end: { time: manifest.createdAt, uptimeMs: 0 }, peakKeys: manifest.keys };
+  if (manifest instanceof RkvError)
+    return { end: { time: 0, uptimeMs: 0 }, peakKeys: 0, origin: null };
+  const { createdAt: time, keys, clusterUid } = manifest;
+  return { end: { time, uptimeMs: 0 }, peakKeys: keys, origin: { clusterUid } };
+}
+
+/** Whether the newer chain is certainly of the same cluster. See docs/internals/archive.md#one-cluster. */
+function isOfSameCluster({ origin }: ChainExtent, newer: ChainExtent): boolean {
+  if (origin === null) return true;
+  return (['clusterUid', 'feed'] as const).some(
+    (field) => origin[field] !== undefined && origin[field] === newer.origin?.[field],
+  );
 }
 
 /**
@@ -70,10 +85,14 @@ function isOld(end: Moment, newest: Moment, newerEnds: readonly Moment[], rules:
   return endedAt < Math.min(rules.now, newest.time) - rules.retainMs;
 }
 
-/** Whether a newer chain is undamaged, and had at least half of these keys at some time. */
-async function hasReplacement(newer: readonly KeptChain[], keys: number, rules: RetentionRules) {
+/** Whether a newer chain of the same cluster is undamaged, and had at least half of its keys at some time. */
+async function hasReplacement(
+  newer: readonly KeptChain[],
+  old: ChainExtent,
+  rules: RetentionRules,
+) {
   for (const chain of newer) {
-    if (keys > SHRINK_FACTOR * chain.peakKeys) continue;
+    if (!isOfSameCluster(old, chain) || old.peakKeys > SHRINK_FACTOR * chain.peakKeys) continue;
     chain.isSound ??= await rules.isSound(chain.files);
     if (chain.isSound) return true;
   }
@@ -84,15 +103,16 @@ async function hasReplacement(newer: readonly KeptChain[], keys: number, rules: 
  * Deletes the chains that have no point within the retention period and that a verified chain
  * replaces, and older ones whose full backup never finished.
  * A chain whose last segment is unreadable is taken to last at least until the next one starts.
+ * The chain that the heartbeat names is never deleted, and while it is missing, neither is any other.
  *
- * @param outlines - The chains to consider, newest first.
  * @returns Yields each chain's number after deleting it.
  */
 export async function* pruneChains(
   archive: Archive,
-  outlines: readonly ChainOutline[],
+  { outlines, heartbeat, lostChain }: ArchiveOutline,
   rules: RetentionRules,
 ): AsyncGenerator<number, void> {
+  if (lostChain !== null) return;
   const newer: KeptChain[] = [];
   const newerEnds: Moment[] = [];
   let nextStart = NEVER;
@@ -104,15 +124,14 @@ export async function* pruneChains(
     const end = endDamage === null ? extent.end : laterOf(extent.end, nextStart);
     if (files.fullBytes !== null && first !== null)
       nextStart = { time: first.startedAt, uptimeMs: first.uptimeMs ?? 0 };
-    const keys = files.fullBytes === null ? 0 : extent.peakKeys;
     const isExpired = newer[0] !== undefined && isOld(end, newer[0].end, newerEnds, rules);
     newerEnds.push(end);
-    if (isExpired && (await hasReplacement(newer, keys, rules))) return true;
+    if (isExpired && (await hasReplacement(newer, extent, rules))) return true;
     if (files.fullBytes !== null && endDamage === null) newer.push({ files, ...extent });
     return false;
   };
   for (const outline of outlines) {
-    if (!(await isObsolete(outline))) continue;
+    if (!(await isObsolete(outline)) || outline.files.chain === heartbeat?.chain) continue;
     await archive.removeChain(outline.files.chain);
     yield outline.files.chain;
   }

@@ -1,9 +1,10 @@
 /** Checks all chains of an archive, and tells damage from a full backup that never finished. */
 import { extraPointAgeMs } from '../../api/archive.js';
 import { RkvError } from '../../common/errors.js';
-import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
-import { isPresent, readOutlines } from './chain-outline.js';
+import { type Archive, type ChainFiles, missingChain, missingFull, toDamage } from './archive.js';
+import { isPresent, outlineArchive } from './chain-outline.js';
 import { lastPointClusterTime } from './chain-search.js';
+import { findLatestChain } from './find-latest.js';
 import { describeFork, findForks } from './forks.js';
 import { describePoint, formatPointId } from './point-id.js';
 import type { Point } from './segment.js';
@@ -37,20 +38,26 @@ function isCovered(from: number, to: number, ranges: readonly PointRange[]): boo
   return false;
 }
 
-/** Returns why it is harmless that a chain has no full backup, or null if points are lost. */
-async function excuseMissingFull(
+/**
+ * Says what it means that a chain has no full backup.
+ *
+ * - `covered`: the backup has not finished, but other chains have all of this chain's points.
+ * - `pending`: an archiver is still writing the backup, and the chain's points have to wait for it.
+ * - `damaged`: the backup was lost, or its failure has cost points.
+ */
+async function judgeMissingFull(
   archive: Archive,
-  { chain, segments }: ChainFiles,
+  { chain, segments, hadFull }: ChainFiles,
   ranges: readonly PointRange[],
   activeSince: number,
-): Promise<string | null> {
+): Promise<'covered' | 'pending' | 'damaged'> {
   const last = await archive.readSegment(chain, segments - 1).catch(toDamage);
-  if (last instanceof RkvError) return null;
+  if (hadFull || last instanceof RkvError) return 'damaged';
   const { startedAt, state, intervalMs, wallOffsets } = last.header;
   const from = startedAt - (wallOffsets?.[0] ?? state.wallOffsetMs);
-  if (isCovered(from, lastPointClusterTime(state), ranges)) return 'other chains cover its time';
+  if (isCovered(from, lastPointClusterTime(state), ranges)) return 'covered';
   const isActive = state.lastPoint.time + extraPointAgeMs(intervalMs) >= activeSince;
-  return isActive ? 'the chain is still being written' : null;
+  return isActive ? 'pending' : 'damaged';
 }
 
 async function verifyChains(
@@ -85,42 +92,46 @@ async function verifyChains(
 }
 
 /**
- * Reads every object that a restore could need.
+ * Reads every object that a restore could need. Succeeds only if the latest point can be restored.
  *
  * @param now - Unix time in milliseconds.
  * @param onRead - Receives the bytes read since its last call.
  * @throws {RkvError} `CORRUPT`, with each chain's first damage and the last good point; `NOT_FOUND`
- *   if there is no point yet.
+ *   if there is no point yet, or the latest waits for its full backup; `CONFLICT` if a fork makes the
+ *   latest point ambiguous.
  */
 export async function verifyArchive(
   archive: Archive,
   now: number,
   onRead?: (bytes: number) => void,
 ): Promise<ArchiveVerdict> {
-  const outlines = (await readOutlines(archive)).filter(isPresent);
+  const outline = await outlineArchive(archive);
+  const outlines = outline.outlines.filter(isPresent);
   const chains = outlines.map(({ files }) => files).reverse();
   const complete = chains.filter(({ fullBytes }) => fullBytes !== null);
   const { ranges, warnings, problems } = await verifyChains(archive, complete, onRead);
   warnings.push(...findForks(outlines).map(describeFork));
+  if (outline.lostChain !== null) problems.push(missingChain(outline.lostChain).message);
+  let pendingChain: number | null = null;
   for (const files of chains.filter(({ fullBytes }) => fullBytes === null)) {
     const activeSince = files === chains.at(-1) ? now - MAX_ACTIVE_AGE_MS : Infinity;
-    const excuse = await excuseMissingFull(archive, files, ranges, activeSince);
+    const verdict = await judgeMissingFull(archive, files, ranges, activeSince);
     const { message } = missingFull(files.chain);
-    if (excuse === null) problems.push(message);
-    else warnings.push(`${message}, but ${excuse}`);
+    if (verdict === 'covered') warnings.push(`${message}, but other chains cover its time`);
+    else if (verdict === 'pending') pendingChain = files.chain;
+    else problems.push(message);
   }
   // Chains overlap, so a damaged one can end before its predecessor.
   const last = [...ranges].sort((a, b) => a.to - b.to).at(-1)?.last;
-  if (problems.length > 0) {
-    const hint = last
-      ? `the last good point is ${describePoint(last)}; to restore it, pass --at ${formatPointId(last)}`
-      : 'the archive has no point that can be restored';
-    throw new RkvError('CORRUPT', problems.join('; '), { hint });
+  const hint = last
+    ? `the last good point is ${describePoint(last)}; to restore it, pass --at ${formatPointId(last)}`
+    : 'the archive has no point that can be restored';
+  if (problems.length > 0) throw new RkvError('CORRUPT', problems.join('; '), { hint });
+  if (pendingChain !== null) {
+    const message = `the latest point cannot be restored yet: the full backup of chain ${pendingChain} is still being written`;
+    throw new RkvError('NOT_FOUND', message, { hint });
   }
-  if (last === undefined)
-    throw new RkvError(
-      'NOT_FOUND',
-      [`${archive.location} has no point yet`, ...warnings].join(': '),
-    );
+  if (last === undefined) throw new RkvError('NOT_FOUND', `${archive.location} has no point yet`);
+  findLatestChain(archive, outline);
   return { ranges, warnings };
 }

@@ -32,6 +32,7 @@ import { keyBucket } from '../../shard/slot.js';
 import { createOutputFile, fileError } from '../output-file.js';
 import type { IndexRestore } from './indexes.js';
 import type { LibraryRestore } from './libraries.js';
+import type { SettingRestore } from './settings.js';
 import type { UserRestore } from './users.js';
 
 type OnProgress = TransferOptions['onProgress'];
@@ -47,6 +48,8 @@ export interface BackupFile {
 }
 
 interface RestoreOptions extends TransferOptions {
+  /** Unix time in milliseconds by the target's clock. Revisions follow the later of that and this machine's. */
+  readonly clusterTime?: number;
   /** Added to the result of `revisionAfterRollback`. */
   readonly bumpRevision: number;
   /** Of the target. A backup of a higher version is refused. */
@@ -55,6 +58,8 @@ interface RestoreOptions extends TransferOptions {
   readonly users?: UserRestore;
   readonly libraries?: LibraryRestore;
   readonly indexes?: IndexRestore;
+  /** Without it, the cluster keeps its settings. */
+  readonly settings?: SettingRestore;
   /** Follows "run the restore again" in a hint, if a rerun needs flags to select the same backup. */
   readonly rerunWith?: string;
 }
@@ -269,11 +274,13 @@ export function restoreBackup(
   {
     timeoutMs,
     onProgress,
+    clusterTime = 0,
     bumpRevision,
     clusterVersion,
     users,
     libraries,
     indexes,
+    settings,
     rerunWith,
   }: RestoreOptions,
 ): Promise<BackupFile> {
@@ -281,10 +288,11 @@ export function restoreBackup(
     if (backup.manifest && manifest.id !== backup.manifest.id)
       throw reader.invalid('it changed while being read');
     checkClusterVersion(manifest, clusterVersion);
+    const now = Math.max(Date.now(), clusterTime);
     const request = {
       backupId: manifest.id,
       ...(backup.manifest === undefined && { streamId: randomUUID() }),
-      revision: revisionAfterRollback(manifest.revision, Date.now()) + bumpRevision,
+      revision: revisionAfterRollback(manifest.revision, now) + bumpRevision,
       wallOffsetMs: manifest.wallOffsetMs,
     };
     const { id, isLoaded } = await retry(timeoutMs, () => cluster.startRestore(request));
@@ -294,6 +302,8 @@ export function restoreBackup(
     try {
       const chunks = readChunks(reader, manifest, onProgress);
       await loadChunks(isLoaded ? chunks : withHiddenKeysLast(chunks, libraries, indexes), load);
+      // The checksum has matched, and no client can write yet under the wrong settings.
+      await settings?.restore(manifest);
       const firstUsers = (await users?.prepareFinish(manifest.users)) ?? manifest.users;
       await retry(timeoutMs, () => cluster.finishRestore(id, firstUsers));
     } catch (thrown) {

@@ -31,7 +31,7 @@ export interface OnlineOptions {
   readonly isDryRun: boolean;
   /** Called with a description of each key that was kept or replaced. */
   readonly onExisting?: ((key: string) => void) | undefined;
-  /** Returns Unix time in milliseconds. */
+  /** Returns Unix time in milliseconds by the cluster's clock, which decides when keys expire. */
   readonly now: () => number;
 }
 

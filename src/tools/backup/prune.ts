@@ -12,6 +12,9 @@ import { readManifest, verifyBackup } from './backup.js';
  */
 export const SHRINK_FACTOR = 2;
 
+/** The reason for keeping a backup that has no cluster UID. */
+export const UNKNOWN_CLUSTER = 'not counted: its cluster is unknown';
+
 export interface PruneDecision {
   readonly file: string;
   readonly action: 'keep' | 'delete';
@@ -19,8 +22,8 @@ export interface PruneDecision {
 }
 
 /**
- * Decides which backups to delete, separately for each cluster name. Only backups that have been read
- * completely count as replacements. Changes nothing.
+ * Decides which backups to delete, separately for each cluster UID. Only backups that have been read
+ * completely count as replacements. A backup without a UID has none. Changes nothing.
  *
  * @param keep - The number of recent backups to keep, at least 1.
  * @param now - Unix time in milliseconds.
@@ -51,13 +54,15 @@ export async function planPrune(
   const backups: { file: string; manifest: BackupManifest }[] = [];
   for (const file of files) {
     const manifest = await readManifest(file).catch(keepIfDamaged(file));
-    if (manifest !== null) backups.push({ file, manifest });
+    if (manifest === null) continue;
+    if (manifest.clusterUid !== undefined) backups.push({ file, manifest });
+    else keepFile(file, UNKNOWN_CLUSTER);
   }
   backups.sort((a, b) => b.manifest.createdAt - a.manifest.createdAt);
 
   const verified: BackupManifest[] = [];
   for (const { file, manifest } of backups) {
-    const newer = verified.filter(({ clusterName }) => clusterName === manifest.clusterName);
+    const newer = verified.filter(({ clusterUid }) => clusterUid === manifest.clusterUid);
     const isRecent = newer.length < keep;
     const precedesLoss = newer.every(({ keys }) => manifest.keys > SHRINK_FACTOR * keys);
     // Backups from a clock that was ahead would otherwise displace every later one.

@@ -142,6 +142,12 @@ describe('the metadata encoding', () => {
   });
 });
 
+it('the first of concurrent proposals becomes the UID', () => {
+  const first = applyMetaCommand(newMetadata(), { op: 'set-uid', uid: 'a' }).metadata;
+  expect([newMetadata().uid, first.uid]).toEqual([undefined, 'a']);
+  expect(applyMetaCommand(first, { op: 'set-uid', uid: 'b' }).metadata).toBe(first);
+});
+
 describe('the time of the last backup', () => {
   const DAY_MS = 24 * 3_600_000;
   const afterRecording = (...times: number[]) =>

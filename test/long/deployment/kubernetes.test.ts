@@ -348,7 +348,7 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
         helm uninstall rkv --wait ${TIMEOUT}
         kubectl delete pvc -l app.kubernetes.io/instance=rkv,app.kubernetes.io/component=node
         helm install rkv ${CHART} -f ${dir}/values.yaml --set replicaCount=3 --wait ${TIMEOUT}`);
-      expect(await runJob('backup')).toContain('less than half');
+      expect(await runJob('backup')).toContain(`kept ./${file} (recent)`);
       await expect(restore()).rejects.toThrow(new RegExp(`${file}: ok.*\\n.*\\(0 keys`));
     });
 

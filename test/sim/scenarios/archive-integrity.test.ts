@@ -255,6 +255,46 @@ describe("a copy of a node's volume", () => {
   });
 });
 
+it('a lost directory of the current chain shows until a restarted archiver has replaced it', async () => {
+  const { h, s } = await open({ fullEveryMs: 3000 });
+  await untilLogged(h, 'full-backup', 3);
+  h.archiver.client.process.die('crashed');
+  const lost = (await h.archive.chainNumbers()).at(-1)!;
+  await h.destination.removeDirectory(`chain-00000${lost}`, 'head');
+  const refusal = { code: 'CORRUPT', message: expect.stringContaining(`${lost} is missing`) };
+  await expect(findPoint(h.archive, LATEST)).rejects.toMatchObject(refusal);
+
+  h.destination.beforeWrite = (name) =>
+    name.endsWith('full.rkvb') && Promise.reject(new RkvError('FULL', 'no space'));
+  h.archiver = h.startArchiver({ retainMs: 0 });
+  await untilLogged(h, 'failing');
+  await s.advance(ARCHIVE_LEASE_MS);
+  await expect(findPoint(h.archive, LATEST)).rejects.toMatchObject(refusal);
+  expect(h.messages('pruned')).toEqual([]);
+
+  h.destination.beforeWrite = () => undefined;
+  await untilLogged(h, 'full-backup', 4);
+  await write(h, 1);
+  expect((await h.archiver.stop())!.chain).toBeGreaterThan(lost);
+  expect(await restored(h, LATEST)).toBe(1);
+});
+
+it("a wiped cluster archives to the same location, but never prunes its predecessor's chain", async () => {
+  const { h, s } = await open({ fullEveryMs: 3000, retainMs: 0 });
+  await untilLogged(h, 'pruned');
+  await write(h, 1);
+  const last = await h.archiver.stop();
+  s.kill(1);
+  s.node(1).wipe(s.cluster.groupIds);
+  await s.start(1);
+  // With as many keys, the new cluster's chains are not too small to replace the old ones.
+  for (let i = 0; i < 20; i++) await s.set(`key${i}`, 'x');
+  h.archiver = h.startArchiver({ fullEveryMs: 3000, retainMs: 0 });
+  await untilLogged(h, 'pruned', h.messages('pruned').length + 3);
+  await h.archiver.stop();
+  expect(await restored(h, { kind: 'id', ...last! })).toBe(1);
+});
+
 describe('the archiver', () => {
   function damaged({ destination }: ArchiveHarness, name: string, offset = 40): Buffer {
     const bytes = Buffer.from(destination.objects.get(name)!);

@@ -85,6 +85,16 @@ it.each([
   },
 );
 
+it('does not take an older chain for the latest if the current one is gone', async () => {
+  const { archive, nameChain, loseChain } = await buildArchive(CHAINS);
+  await nameChain(2);
+  expect(await find(archive)).toBe('c2p3');
+  await loseChain(2);
+  for (const at of [undefined, 111, 202])
+    expect(await find(archive, at)).toMatch(/CORRUPT: chain-000002 is missing.* -> c1p4/);
+  expect(await find(archive, 102)).toBe('c1p2');
+});
+
 it('skips a chain without a full backup only if an older one reaches as far', async () => {
   const overlapping = await buildArchive([
     [100, [mark(110)], [mark(120)]],

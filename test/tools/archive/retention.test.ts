@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Archive } from '../../../src/tools/archive/archive.js';
-import { readOutlines } from '../../../src/tools/archive/chain-outline.js';
+import { outlineArchive } from '../../../src/tools/archive/chain-outline.js';
 import { listArchive } from '../../../src/tools/archive/listing.js';
 import { pruneChains, type RetentionRules } from '../../../src/tools/archive/retention.js';
 import { verifyChain } from '../../../src/tools/archive/verify.js';
@@ -8,7 +8,9 @@ import { buildArchive, type ChainSpec, fullName, jump, mark, segmentName } from 
 
 /** Consecutive chains of 100 s, with these numbers of keys. */
 const withKeys = (...counts: number[]) =>
-  buildArchive(counts.map((keys, i) => [100 * i, [mark(100 * (i + 1), keys)]]));
+  buildArchive(
+    counts.map((keys, i) => [{ at: 100 * i, clusterUid: 'a' }, [mark(100 * (i + 1), keys)]]),
+  );
 
 /** Returns the chains that remain. */
 async function prune(archive: Archive, retainSeconds: number, nowSeconds = 1e6) {
@@ -17,7 +19,7 @@ async function prune(archive: Archive, retainSeconds: number, nowSeconds = 1e6) 
     now: 1000 * nowSeconds,
     isSound: async (files) => (await verifyChain(archive, files)).damage === null,
   };
-  for await (const _ of pruneChains(archive, await readOutlines(archive), rules));
+  for await (const _ of pruneChains(archive, await outlineArchive(archive), rules));
   return archive.chainNumbers();
 }
 
@@ -130,4 +132,30 @@ it('keeps a chain without an uptime for a whole period of uptime', async () => {
   ]);
   expect(await prune(archive, 60)).toEqual([1, 2]);
   expect(await prune(archive, 40)).toEqual([2]);
+});
+
+it.each([
+  ['another cluster', ['a 1', 'a 1', 'b 2', 'b 2'], [2, 4]],
+  ['a recovery', ['a 1', 'a 2'], [2]],
+  ['an upgrade', ['- 1', 'a 1'], [2]],
+  ['another cluster, in an archive without UIDs', ['- 1', '- 1', 'b 2'], [2, 3]],
+  ['another cluster without a UID', ['- 1', '- 2'], [1, 2]],
+])('replaces a chain only by one of its own cluster, after %s', async (_, origins, remaining) => {
+  const { archive } = await buildArchive(
+    origins.map((origin, i): ChainSpec => {
+      const [uid, feed] = origin.split(' ') as [string, string];
+      const start = { at: 100 * i, feed, ...(uid !== '-' && { clusterUid: uid }) };
+      return [start, [mark(100 * (i + 1), 9)]];
+    }),
+  );
+  expect(await prune(archive, 0)).toEqual(remaining);
+});
+
+it('keeps the chain that the heartbeat names, and all while that is missing', async () => {
+  const { archive, nameChain, loseChain } = await withKeys(9, 9, 9, 9);
+  await nameChain(4);
+  await loseChain(4);
+  expect(await prune(archive, 0)).toEqual([1, 2, 3]);
+  await nameChain(2);
+  expect(await prune(archive, 0)).toEqual([2, 3]);
 });

@@ -62,6 +62,7 @@ interface ChainStart {
   /** Of the wall clocks. */
   readonly offset?: number;
   readonly feed?: string;
+  readonly clusterUid?: string;
   /** Returns the archive's uptime at a cluster time. By default they are equal. */
   readonly uptime?: (seconds: number) => number;
   /** Leaves out the header fields that 1.0.0-rc.5 did not write. */
@@ -87,10 +88,10 @@ export async function buildArchive(
   await archive.initialize();
   for (const [i, [start, ...segments]] of chains.entries()) {
     const spec: ChainStart = typeof start === 'number' ? { at: start } : start;
-    const { at, offset, feed = 'feed', uptime = (seconds) => seconds } = spec;
+    const { at, offset, feed = 'feed', clusterUid, uptime = (seconds) => seconds } = spec;
     let old: { bytes: Buffer; checksum: string } | undefined;
     const opened = {
-      manifest: manifestAt(at, 0, offset),
+      manifest: { ...manifestAt(at, 0, offset), clusterUid },
       position: [{ ...ALL, revision: 0 }],
       nodes: [],
       pausedMs: 0,
@@ -99,7 +100,11 @@ export async function buildArchive(
     for (const steps of [[], ...segments]) {
       for (const step of steps) step(writer);
       const uptimeMs = 1000 * uptime(writer.cursor.state.clusterTime / 1000);
-      const { header, bytes } = await writer.seal({ feed, renewals: 1 }, intervalMs, uptimeMs);
+      const { header, bytes } = await writer.seal(
+        { feed, renewals: 1, clusterUid },
+        intervalMs,
+        uptimeMs,
+      );
       if (spec.isOld) old = await toOldSegment(bytes, old?.checksum ?? null);
       await archive.writeSegment(header, old?.bytes ?? bytes);
     }
@@ -110,5 +115,9 @@ export async function buildArchive(
   }
   const { objects } = destination;
   const truncate = (name: string) => objects.set(name, objects.get(name)!.subarray(0, -1));
-  return { archive, destination, objects, truncate };
+  /** Writes a heartbeat that names the chain. */
+  const nameChain = (chain: number) =>
+    archive.writeHeartbeat({ version: { feed: 'feed', renewals: 1 }, chain, token: 'token' });
+  const loseChain = (chain: number) => destination.removeDirectory(`chain-00000${chain}`, 'head');
+  return { archive, destination, objects, truncate, nameChain, loseChain };
 }

@@ -98,13 +98,18 @@ it('retries a chunk before loading the next, and reads only a little ahead', asy
 describe('the revision after a restore', () => {
   const NOW = Date.UTC(2030, 0);
 
-  async function restore(revision: number, nowMs: number, bumpRevision = 0): Promise<number> {
+  async function restore(
+    revision: number,
+    nowMs: number,
+    bumpRevision = 0,
+    clusterTime = nowMs,
+  ): Promise<number> {
     const cluster = fakeCluster();
     const opened = { ...(await cluster.open()), manifest: { ...manifest, revision } };
     await rm(path, { force: true });
     const backup = await createBackup({ ...cluster, open: async () => opened }, path, OPTIONS);
     const clock = vi.spyOn(Date, 'now').mockReturnValue(nowMs);
-    await restoreBackup(cluster, backup, { ...OPTIONS, bumpRevision }).finally(() =>
+    await restoreBackup(cluster, backup, { ...OPTIONS, bumpRevision, clusterTime }).finally(() =>
       clock.mockRestore(),
     );
     return cluster.startRestore.mock.lastCall![0].revision;
@@ -120,6 +125,11 @@ describe('the revision after a restore', () => {
       backups.push(start + 10);
       issued = start + 999_999;
     }
+  });
+
+  it("follows the later of the cluster's clock and this machine's", async () => {
+    expect(await restore(50, NOW - 86_400_000, 0, NOW)).toBe(1000 * NOW);
+    expect(await restore(50, NOW, 0, NOW - 86_400_000)).toBe(1000 * NOW);
   });
 
   it('leaves a gap after a backup that is ahead of the clock', async () => {

@@ -18,9 +18,18 @@ beforeEach(async () => {
 });
 
 /** Writes a backup that is named after its time. */
-async function backUp(createdAt: number, keys: number, clusterName = 'c'): Promise<string> {
+async function backUp(createdAt: number, keys: number, uid: string | null = 'c'): Promise<string> {
   const id = String(createdAt);
-  const manifest = { id, clusterName, createdAt, wallOffsetMs: 0, revision: 1, keys, users: [] };
+  const manifest = {
+    id,
+    clusterName: 'default',
+    clusterUid: uid ?? undefined,
+    createdAt,
+    wallOffsetMs: 0,
+    revision: 1,
+    keys,
+    users: [],
+  };
   const chunk = encodeChunk({
     bucket: keyBucket(Buffer.from('tag')),
     sequence: 0,
@@ -77,6 +86,16 @@ it('takes no damaged, foreign or future backup for a replacement', async () => {
   await backUp(4, 5, 'other');
   await backUp(NOW + 1, 5);
   expect(await prune(1)).toBe('1 2 3 4 9');
+});
+
+it('rotates the backups of two clusters of the same name separately', async () => {
+  for (const [time, uid] of ['a', 'a', 'b', 'b', 'b'].entries()) await backUp(time, 5, uid);
+  expect(await prune(1)).toBe('1 4');
+});
+
+it('never deletes a backup of an unknown cluster, or in favor of one', async () => {
+  for (const [time, uid] of [null, null, 'a', null].entries()) await backUp(time, 5, uid);
+  expect(await prune(1)).toBe('0 1 2 3');
 });
 
 it('does not delete a backup in favor of a link to it', async (context) => {

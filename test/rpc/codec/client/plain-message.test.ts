@@ -178,10 +178,12 @@ const jobRequests: { [Job in JobRequest as Job['kind']]: Complete<Job> } = {
 };
 const startJob = { request: 'r', job: jobRequests.split, ...timed, dryRun: true };
 const position = [{ first: 1, last: 255, revision: 2 ** 52 }];
-const feedVersion = { feed: 'f', renewals: 3 };
+const feedVersion = { feed: 'f', renewals: 3, clusterUid: 'u' };
 const manifest = {
   id: 'b',
   clusterName: 'n',
+  clusterUid: 'u',
+  settings: { values: [{ name: 'logLevel', value: 'warn' }] },
   createdAt: 1.8e12,
   wallOffsetMs: -1,
   clusterVersion: 10,
@@ -284,7 +286,7 @@ const SAMPLES: {
   markArchive: [{ pauseMs: 250 }, { manifest, position }],
   readChanges: [
     { version: feedVersion, after: position, afterTime: 1, until: position, archived: position },
-    { records: bytes, gap: 'possible', usersVersion: 2, isFlushWaiting: true },
+    { records: bytes, gap: 'possible', usersVersion: 2, settingsVersion: 3, isFlushWaiting: true },
   ],
   readBackup: [{ id: 'b', node: 1, index: 2 }, { chunk: bytes }],
   recordBackup: [{}, undefined],
