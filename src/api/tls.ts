@@ -1,6 +1,6 @@
 /** TLS settings and error reporting shared by nodes, clients and the CLI. Does not load node:tls. */
-import { readFile } from 'node:fs/promises';
 import { RkvError } from '../common/errors.js';
+import { readText } from '../common/user-file.js';
 
 export const MIN_TLS_VERSION = 'TLSv1.2';
 
@@ -40,21 +40,27 @@ const VERIFY_ERRORS: ReadonlyMap<string, string> = new Map([
 export const describeVerifyError = (code: string): string =>
   VERIFY_ERRORS.get(code) ?? `is invalid (${code})`;
 
+/** A system's whole bundle of authorities has about 250 KB. */
+const PEM_LIMIT = { of: 'a PEM file', maxBytes: 4 * 1024 * 1024 };
+
 /**
- * Reads a certificate or key.
+ * Reads a certificate or key. Removes indentation, as in a copy from YAML, which OpenSSL cannot read.
  *
  * @param source - The option that named the file, for the error message.
- * @throws {RkvError} `USAGE` if the file is unreadable or not in PEM format.
+ * @throws {RkvError} `USAGE` if the file is unreadable, encrypted or not in PEM format, or `LIMIT`.
  */
 export async function readPem(path: string, source: string): Promise<string> {
-  const pem = await readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
-    throw new RkvError('USAGE', `${source}: cannot read ${path} (${code})`);
+  const text = await readText(path, PEM_LIMIT).catch((cause: RkvError) => {
+    const hint = cause.details.hint && `${cause.details.hint}; convert DER or PKCS #12 to PEM`;
+    throw new RkvError(cause.code, `${source}: ${cause.message}`, { cause, ...(hint && { hint }) });
   });
-  if (
-    pem.includes('-----BEGIN ') &&
-    pem.lastIndexOf('-----END ') > pem.lastIndexOf('-----BEGIN ')
-  ) {
-    return pem;
-  }
+  const pem = text.replace(/\r\n?/g, '\n').replace(/^[ \t]+/gm, '');
+  const hasCertificate = pem.includes('-----BEGIN CERTIFICATE');
+  if (!hasCertificate && /^(-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED)/m.test(pem))
+    throw new RkvError('USAGE', `${source}: the key in ${path} is encrypted with a passphrase`, {
+      hint: `openssl pkey -in ${path} -out NEW_FILE writes it without one`,
+    });
+  const lastBegin = pem.lastIndexOf('-----BEGIN ');
+  if (lastBegin >= 0 && pem.includes('\n-----END ', lastBegin)) return pem;
   throw new RkvError('USAGE', `${source}: ${path} is not a complete PEM file`);
 }

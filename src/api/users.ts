@@ -1,4 +1,5 @@
 /** Users and their permissions, as stored by the metadata group and shown to administrators. */
+import { RkvError } from '../common/errors.js';
 
 /** Names for common sets of command rules. The first three together allow every command. */
 export const PRESETS: readonly string[] = ['read', 'write', 'admin', 'backup'];
@@ -15,6 +16,21 @@ export const ADMIN_USER = 'admin';
 export const DEFAULT_USER = 'default';
 
 export const MAX_PASSWORD_BYTES = 1024;
+
+/**
+ * Checks a password that Node.js or a library has decoded already: from a variable, an argument, a
+ * terminal or a request. Each invalid byte has become U+FFFD, as a lone surrogate will when it is
+ * encoded, so any two CP1251 words of one length would be the same password.
+ *
+ * @throws {RkvError} `USAGE`, naming `source`.
+ */
+export function requireIntactPassword(password: string, source: string): string {
+  if (!/[\ufffd\p{Surrogate}]/u.test(password)) return password;
+  throw new RkvError(
+    'USAGE',
+    `${source} is not UTF-8 text, or has the replacement character U+FFFD`,
+  );
+}
 
 /** What a user may do. Patterns are Redis globs over UTF-8 bytes, and apply to every database. */
 export interface Grants {

@@ -4,6 +4,7 @@
  */
 import { Args, type Command, Flags, type Interfaces } from '@oclif/core';
 import { readPem } from '../api/tls.js';
+import { requireIntactPassword } from '../api/users.js';
 import type { Client } from '../client/client.js';
 import type { ConnectOptions, TlsOptions } from '../client/types.js';
 import { type ErrorCode, RkvError } from '../common/errors.js';
@@ -68,7 +69,9 @@ export async function credentialsFromFlags(
   const { RKV_USER, RKV_PASSWORD, RKV_PASSWORD_FILE } = process.env;
   const user = flags.user ?? RKV_USER;
   const file = flags['password-file'] ?? (RKV_PASSWORD ? undefined : RKV_PASSWORD_FILE);
-  const password = file ? await readPasswordFile(file) : RKV_PASSWORD;
+  const password = file
+    ? await readPasswordFile(file)
+    : requireIntactPassword(RKV_PASSWORD ?? '', 'RKV_PASSWORD');
   return { ...(user && { user }), ...(password && { password }) };
 }
 
@@ -99,6 +102,8 @@ async function tlsFromFlags(
   defaults: TlsOptions | undefined,
 ): Promise<TlsOptions | undefined> {
   const { cacert, 'client-cert': cert, 'client-key': key, 'server-name': serverName } = flags;
+  // Ignoring it would send the password without TLS.
+  if (cacert === '') throw new RkvError('USAGE', '--cacert is empty; name a file, or omit it');
   if (!(flags.tls || cacert || cert || key || serverName)) return defaults;
   return {
     ...defaults,

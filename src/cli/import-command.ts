@@ -1,9 +1,10 @@
 /** What `rkv import` and the `rkv migrate` commands share: the source server and skipped keys. */
-import { readFile } from 'node:fs/promises';
 import { type Command, Flags, type Interfaces } from '@oclif/core';
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import { readPem } from '../api/tls.js';
+import { requireIntactPassword } from '../api/users.js';
 import { RkvError } from '../common/errors.js';
+import { readPasswordFile } from '../config/password-file.js';
 import type { RedisOptions } from '../tools/migrate/redis-source.js';
 import { ClientCommand, durationFlag } from './client-command.js';
 import { printAboveProgress, transferTimeoutFlag } from './transfer.js';
@@ -102,10 +103,15 @@ export abstract class ImportCommand<T extends typeof Command> extends ClientComm
       this.usageError('--database requires a source database in the URL, as in redis://host/0');
     if (url.password !== '')
       this.note('warning: other users of this machine can see the URL; prefer RKV_FROM_PASSWORD');
-    const password = process.env.RKV_FROM_SENTINEL_PASSWORD ?? '';
+    const password = requireIntactPassword(
+      process.env.RKV_FROM_SENTINEL_PASSWORD ?? '',
+      'RKV_FROM_SENTINEL_PASSWORD',
+    );
     return {
       ...url,
-      password: url.password || (await this.#sourcePassword()),
+      password:
+        requireIntactPassword(url.password, 'the password in --from') ||
+        (await this.#sourcePassword()),
       ca: caFile && (await readPem(caFile, '--from-cacert')),
       timeoutMs: this.timeoutMs,
       sentinel: masterName === undefined ? undefined : { masterName, password },
@@ -114,10 +120,7 @@ export abstract class ImportCommand<T extends typeof Command> extends ClientComm
 
   async #sourcePassword(): Promise<string> {
     const path = this.#flags['from-password-file'];
-    if (path === undefined) return process.env.RKV_FROM_PASSWORD ?? '';
-    const text = await readFile(path, 'utf8').catch(({ code }) =>
-      this.usageError(`--from-password-file: cannot read ${path} (${code})`),
-    );
-    return text.replace(/\r?\n$/, '');
+    if (path !== undefined) return readPasswordFile(path);
+    return requireIntactPassword(process.env.RKV_FROM_PASSWORD ?? '', 'RKV_FROM_PASSWORD');
   }
 }

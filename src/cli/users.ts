@@ -1,9 +1,10 @@
 /** Flags and output shared by the `rkv user` commands. */
-import { text } from 'node:stream/consumers';
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import type { Grants, User } from '../api/users.js';
+import { requireIntactPassword } from '../api/users.js';
 import { RkvError } from '../common/errors.js';
-import { parsePassword, readPasswordFile } from '../config/password-file.js';
+import { fileOrStdin } from '../common/user-file.js';
+import { readPasswordFile, requirePasswordLength } from '../config/password-file.js';
 import { canPrompt, prompt } from './prompt.js';
 import { table } from './table.js';
 
@@ -53,11 +54,11 @@ export function grantsFromFlags(
 }
 
 export async function readNewPassword(file: string | undefined): Promise<string> {
-  if (file === '-') return parsePassword(await text(process.stdin), 'stdin');
-  if (file !== undefined) return readPasswordFile(file);
+  if (file !== undefined) return readPasswordFile(fileOrStdin(file));
   if (!canPrompt())
     throw new RkvError('USAGE', 'pass the password with --new-password-file FILE, or - for stdin');
-  const password = parsePassword(await prompt('New password: ', { secret: true }), 'the input');
+  const password = await prompt('New password: ', { secret: true });
+  requirePasswordLength(requireIntactPassword(password, 'the input'), 'the input');
   if (password === (await prompt('Repeat it: ', { secret: true }))) return password;
   throw new RkvError('USAGE', 'the passwords do not match');
 }

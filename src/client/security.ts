@@ -40,6 +40,9 @@ export function resolveTls(tls: ConnectOptions['tls']): TlsDialOptions | undefin
 export function loginInterceptors({ user, password }: ConnectOptions): Interceptor[] {
   if (user === undefined && password === undefined) return [];
   if (user?.includes(':')) throw new RkvError('USAGE', "a user name cannot contain ':'");
+  // Encoding would turn every lone surrogate into the same bytes.
+  if (/\p{Surrogate}/u.test(password ?? ''))
+    throw new RkvError('USAGE', 'the password is not valid Unicode text');
   const header = `Basic ${Buffer.from(`${user ?? ADMIN_USER}:${password ?? ''}`).toString('base64')}`;
   return [
     (options, nextCall) =>

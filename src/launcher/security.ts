@@ -1,12 +1,12 @@
 /** The certificates and admin password of a local cluster, for its nodes and its clients. */
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readPem } from '../api/tls.js';
 import type { ConnectOptions, TlsOptions } from '../client/types.js';
 import { replaceFile } from '../common/atomic-file.js';
 import { RkvError } from '../common/errors.js';
 import type { Options } from '../config/options.js';
-import { parsePassword } from '../config/password-file.js';
+import { readPasswordFile } from '../config/password-file.js';
 import { clusterDir } from './home.js';
 import type { ClusterRecord } from './record.js';
 
@@ -74,14 +74,16 @@ export async function readClientFiles(
   { user, password }: Login = {},
 ): Promise<ClientSecurity> {
   const { caFile, certFile, keyFile, passwordFile } = files;
-  const read = (path: string) =>
-    readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
-      throw new RkvError('CONFLICT', `cannot read the local cluster's ${path} (${code})`);
+  const unusable = (cause: Error): never => {
+    throw new RkvError('CONFLICT', `a file of the local cluster is unusable: ${cause.message}`, {
+      cause,
     });
+  };
+  const read = (path: string) => readPem(path, 'TLS').catch(unusable);
   const identity = certFile && keyFile && { cert: await read(certFile), key: await read(keyFile) };
   return {
     ...(caFile && { tls: { ca: await read(caFile), ...identity } }),
-    ...(passwordFile && { password: parsePassword(await read(passwordFile), passwordFile) }),
+    ...(passwordFile && { password: await readPasswordFile(passwordFile).catch(unusable) }),
     ...(user && { user }),
     ...(password && { password }),
   };

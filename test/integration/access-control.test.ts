@@ -431,7 +431,7 @@ it('creates the first admin from a file, and resets a lost password on request',
     shards: 1,
     adminPasswordFile,
   };
-  await expect(startNode({ options })).rejects.toThrow('cannot read the password file');
+  await expect(startNode({ options })).rejects.toThrow('cannot read');
   for (const { file, resetAdminPassword, valid, invalid } of [
     { file: 'one', resetAdminPassword: false, valid: 'one', invalid: undefined },
     { file: 'two', resetAdminPassword: false, valid: 'one', invalid: 'two' },

@@ -56,6 +56,8 @@ export class PasswordHasher {
     for (const hash of hashes) {
       const input = hash.endsWith(OF_DIGEST) ? digestOf(password) : password;
       if ('digest' in input) continue;
+      // scrypt pads its input with zeros, so without the digest, 'pw' and 'pw\0' have the same hash.
+      if (!hash.endsWith(OF_DIGEST) && input.at(-1) === 0) continue;
       const stored = Buffer.from(hash.slice(PREFIX.length).replace(OF_DIGEST, ''), 'base64url');
       const key = await this.#derive(input, stored.subarray(0, SALT_BYTES), host);
       if (timingSafeEqual(key, stored.subarray(SALT_BYTES))) return hash;

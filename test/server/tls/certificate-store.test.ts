@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { chmod, copyFile, rm, writeFile } from 'node:fs/promises';
 import { expect, it, vi } from 'vitest';
 import { silentLogger } from '../../../src/common/logging/logger.js';
@@ -32,6 +32,22 @@ it.each([
     code: 'USAGE',
     message: expect.stringContaining(cause),
   });
+});
+
+it.each<[string, (pem: string) => string]>([
+  ['a BOM and CRLF', (pem) => `\ufeff${pem.replaceAll('\n', '\r\n')}`],
+  ['CR', (pem) => pem.replaceAll('\n', '\r')],
+  ['indentation', (pem) => pem.replace(/^/gm, '    ')],
+])('reads files with %s', async (_, save) => {
+  for (const type of ['crt', 'key'])
+    await writeFile(path(`saved.${type}`), save(read(`node.${type}`)));
+  expect((await open('saved')).store.current.expiresAt).toBe(expiryOf('node'));
+});
+
+it.each(['pkcs8', 'sec1'] as const)('says that a %s key is encrypted', async (type) => {
+  const encoding = { type, format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' } as const;
+  await writeFile(path('locked.key'), createPrivateKey(read('node.key')).export(encoding));
+  await expect(open('node', { tlsKeyFile: path('locked.key') })).rejects.toThrow('is encrypted');
 });
 
 it('requires a peer name as a DNS name or common name, without expanding wildcards', async () => {
