@@ -1,9 +1,8 @@
 /** Implements `rkv verify`: checks a history file, and formats the verdict as text or JSON. */
 
-import { createReadStream } from 'node:fs';
-import { createInterface } from 'node:readline';
 import { systemClock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
+import { type Line, readChunks, readLines } from '../common/user-file.js';
 import {
   formatHistoryLine,
   HistoryError,
@@ -22,6 +21,10 @@ import {
 
 const FORMAT_HINT = 'one JSON object per line, as written by rkv bench --record';
 
+/** Fits an operation with the largest value and an equally large reply. */
+const LINE_LIMIT = { of: 'a line of a history', maxBytes: 32 * 1024 * 1024 };
+const MAX_STRUCTURE_LENGTH = 4096;
+
 export interface CheckedFile {
   readonly verdict: Verdict;
   /** The recording has no end marker, so operations that were in flight are missing. */
@@ -31,21 +34,28 @@ export interface CheckedFile {
   readonly elapsedMs: number;
 }
 
+/** `JSON.parse` needs about 50 bytes for each bracket, so only a line's strings may be long. */
+function requireFlatLine(text: string, number: number): void {
+  if (text.length <= MAX_STRUCTURE_LENGTH) return;
+  const structure = text.replace(/\\./g, '').replace(/"[^"]*("|$)/g, '"');
+  if (structure.length <= MAX_STRUCTURE_LENGTH) return;
+  throw new HistoryError(number, `more than ${MAX_STRUCTURE_LENGTH} characters outside strings`);
+}
+
 /** Adds the operations of a history to the checker. Throws `HistoryError` for a malformed line. */
-async function readHistory(lines: AsyncIterable<string>, checker: HistoryChecker) {
+async function readHistory(lines: AsyncIterable<Line>, checker: HistoryChecker) {
   // `open`: a begin marker awaits its end marker. `truncated`: an end marker was missing.
   let recording: 'none' | 'open' | 'truncated' = 'none';
   // Invalid JSON is tolerated only on the last line, where the recorder may have died mid-write.
   let tornLineError: HistoryError | null = null;
-  let lineNumber = 0;
   const counts = { operations: 0, faults: 0 };
-  for await (const line of lines) {
-    lineNumber += 1;
-    if (line.trim() === '') continue;
+  for await (const { text, number } of lines) {
+    if (text.trim() === '') continue;
     if (tornLineError !== null) throw tornLineError;
+    requireFlatLine(text, number);
     let parsed: HistoryLine;
     try {
-      parsed = parseHistoryLine(line, lineNumber);
+      parsed = parseHistoryLine(text, number);
     } catch (error) {
       if (!(error instanceof HistoryError) || error.isJson || recording === 'none') throw error;
       tornLineError = error;
@@ -79,13 +89,13 @@ function downgradeViolations(verdict: Verdict): Verdict {
 export async function checkHistoryFile(path: string, budgetMs?: number): Promise<CheckedFile> {
   const startedAt = performance.now();
   const checker = new HistoryChecker();
-  const input = createReadStream(path);
-  const lines = createInterface({ input, crlfDelay: Infinity });
-  const { operations, faults, cutOff } = await readHistory(lines, checker)
-    .catch((error) => {
-      throw toUsageError(path, error);
-    })
-    .finally(() => input.destroy());
+  const lines = readLines(readChunks(path), path, LINE_LIMIT);
+  const { operations, faults, cutOff } = await readHistory(lines, checker).catch((error) => {
+    if (!(error instanceof HistoryError)) throw error;
+    throw new RkvError('USAGE', `${path} is not a valid history: ${error.message}`, {
+      hint: FORMAT_HINT,
+    });
+  });
   if (operations === 0) {
     throw new RkvError('USAGE', `${path} contains no operations`, { hint: FORMAT_HINT });
   }
@@ -95,17 +105,6 @@ export async function checkHistoryFile(path: string, budgetMs?: number): Promise
   });
   const verdict = cutOff ? downgradeViolations(result) : result;
   return { verdict, cutOff, faults, elapsedMs: Math.round(performance.now() - startedAt) };
-}
-
-function toUsageError(path: string, error: unknown): Error {
-  if (error instanceof HistoryError) {
-    return new RkvError('USAGE', `${path} is not a valid history: ${error.message}`, {
-      hint: FORMAT_HINT,
-    });
-  }
-  const { code } = error as NodeJS.ErrnoException;
-  if (code === undefined) return error as Error;
-  return new RkvError('USAGE', `cannot read ${path}: ${code}`);
 }
 
 const MAX_LISTED_KEYS = 5;

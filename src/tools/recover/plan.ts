@@ -1,6 +1,5 @@
 /** `rkv recover plan`: replays the survivors' logs in memory, and describes the resulting cluster. */
 
-import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { IMPORT_BACKUP_ID, isUnfinished, revisionAfterRollback } from '../../api/backup.js';
 import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
@@ -15,6 +14,7 @@ import {
 import { must } from '../../common/assert.js';
 import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
+import { readText } from '../../common/user-file.js';
 import { LockTable } from '../../kv/participant/lock-table.js';
 import { CATALOG_KEY } from '../../kv/search/catalog.js';
 import { contains } from '../../shard/descriptor.js';
@@ -372,11 +372,12 @@ function describe(
 export const writePlan = (file: string, plan: RecoveryPlan): Promise<void> =>
   replaceFile(resolve(file), `${JSON.stringify(plan, null, 2)}\n`);
 
-/** @throws {RkvError} `USAGE` if the file is unreadable or is not a plan in the current format. */
+/** A plan has about 1 KB for each shard. */
+const PLAN_LIMIT = { of: 'a recovery plan', maxBytes: 4 * 1024 * 1024 };
+
+/** @throws {RkvError} `LIMIT`, or `USAGE` if the file is unreadable or is not a plan in the current format. */
 export async function readPlan(file: string): Promise<RecoveryPlan> {
-  const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    throw new RkvError('USAGE', `Cannot read the plan ${file}: ${error.code}`);
-  });
+  const text = await readText(file, PLAN_LIMIT);
   try {
     const plan = JSON.parse(text) as RecoveryPlan;
     if (
