@@ -24,7 +24,7 @@ import { backupFindings } from './backup-findings.js';
 import { failureFindings } from './failure-findings.js';
 import { ids, type Observations, stoppedBalancer, subject } from './observations.js';
 import { procedureFindings } from './procedure-findings.js';
-import { dataBytesOf, type NodeLoadReport, type NodeReport } from './reports.js';
+import type { NodeLoadReport, NodeReport } from './reports.js';
 
 type MeasuredNode = NodeStatus & Pick<NodeReport, 'groups' | 'load'>;
 
@@ -110,22 +110,15 @@ function explainSlowness({ cause, delayMs }: Slowness): { symptom: string; remed
   }
 }
 
-/** Beyond half of the memory limit, data outgrows the record cache, and reads reach LevelDB. */
-function stockLevelDb({ id, memory }: NodeStatus, { reports }: Observations): Finding[] {
-  const report = reports.get(id);
-  if (report?.tables === undefined || report.tables.isPatched) return [];
-  const { isCompressed } = report.tables;
-  if (!isCompressed && dataBytesOf(report) <= (memory?.limitBytes ?? Infinity) / 2) return [];
-  const problem = isCompressed
-    ? 'can miss damage in its compressed tables, and rewrites them uncompressed'
-    : 'is slow with this much data';
+function stockLevelDb({ id }: NodeStatus, { reports }: Observations): Finding[] {
+  if (reports.get(id)?.tables?.isPatched !== false) return [];
   return [
     {
       kind: 'stock-leveldb',
       nodes: [id],
-      summary: `Node ${id} uses the stock LevelDB, which ${problem}.`,
+      summary: `Node ${id} uses the stock LevelDB, which can return overwritten values from a damaged file.`,
       remedy:
-        'Use the container image, or build rkv for this system with `npm run build -- --require-patch`.',
+        'For production, use the container image, or build rkv for this system with `npm run build -- --require-patch`.',
     },
   ];
 }

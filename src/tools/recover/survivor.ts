@@ -14,6 +14,7 @@ import { type Environment, systemEnvironment } from '../../node/environment.js';
 import { FailureSignal, toNodeError } from '../../node/errors.js';
 import { openStorage, type Storage } from '../../node/startup/storage.js';
 import type { NodeId } from '../../shard/ids.js';
+import { requirePatchedLevelDb } from '../../storage/engine/level-binary.js';
 import type { HeldWrites } from '../../storage/store/node-state.js';
 
 export interface LockedDir {
@@ -40,6 +41,7 @@ async function lockSystemDir(dir: string): Promise<LockedDir> {
   const builder = new OptionsBuilder();
   builder.applyEnv(process.env, ['allowStockLeveldb']);
   const { allowStockLeveldb } = builder.build();
+  requirePatchedLevelDb({ engine: 'level', allowStockLeveldb });
   const boots = await readPeerBoots(dir);
   const result = await acquireLock(join(dir, 'LOCK'));
   if (result.kind === 'in-use') {

@@ -184,9 +184,8 @@ describe('placement', () => {
 
 it.each([
   [{ isPatched: true, isCompressed: true }, 900, []],
-  [{ isPatched: false, isCompressed: false }, 500, []],
-  [{ isPatched: false, isCompressed: false }, 501, [/stock LevelDB.*slow/]],
-  [{ isPatched: false, isCompressed: true }, 0, [/stock LevelDB.*miss damage/]],
+  [{ isPatched: false, isCompressed: false }, 0, [/stock LevelDB.*overwritten values/]],
+  [{ isPatched: false, isCompressed: true }, 900, [/stock LevelDB.*overwritten values/]],
 ])('checks for the stock LevelDB with %o and %d bytes of data', (tables, bytes, summaries) => {
   const metadata = newMetadata(1, 1);
   const { nodes, ...rest } = clusterStatus('c', metadata, new Map());

@@ -57,7 +57,9 @@ it.each(['incr', 'get'])(
       expect(reply).not.toBeInstanceOf(Error);
     }
     await scenario.advance(60_000);
-    expect((await status()).findings).toMatchObject([{ kind: 'slow-reads', nodes: [1] }]);
+    // The model of the store does not compress, and so reports the stock LevelDB.
+    const findings = (await status()).findings?.filter(({ kind }) => kind !== 'stock-leveldb');
+    expect(findings).toMatchObject([{ kind: 'slow-reads', nodes: [1] }]);
     setReadMs(1, 1);
     await scenario.until('the pin applies again', () => scenario.leader()?.id === 1);
   },
