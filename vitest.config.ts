@@ -9,6 +9,7 @@
  * `npx vitest run PATH` runs a file of the first three tiers, with all its tests. Tests that start
  * real nodes run dist/, so build first.
  */
+import { existsSync } from 'node:fs';
 import module from 'node:module';
 import { defineConfig } from 'vitest/config';
 
@@ -127,8 +128,14 @@ export default defineConfig({
     testTimeout: 180_000,
     hookTimeout: 180_000,
     expect: { poll: { timeout: 20_000 } },
-    // grpc-js also reports everything it logs as an error to the caller.
-    env: { GRPC_VERBOSITY: 'NONE' },
+    env: {
+      // grpc-js also reports everything it logs as an error to the caller.
+      GRPC_VERBOSITY: 'NONE',
+      // A build without a compiler has only the stock LevelDB, which `rkv serve` would refuse.
+      ...(!existsSync(new URL('dist/classic-level', import.meta.url)) && {
+        RKV_ALLOW_STOCK_LEVELDB: 'true',
+      }),
+    },
     projects: PROJECTS.map((project, groupOrder) => ({
       extends: true,
       test: { ...project, sequence: { groupOrder } },

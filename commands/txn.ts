@@ -1,13 +1,20 @@
-import { isUtf8 } from 'node:buffer';
 import { Flags } from '@oclif/core';
 import {
   encodeConditionalTxn,
   type TxnRequest,
   txnResultJson,
 } from '../src/api/conditional-txn.js';
-import { MAX_REQUEST_BYTES } from '../src/api/limits.js';
+import { MAX_REQUEST_BYTES, MAX_TXN_ITEMS } from '../src/api/limits.js';
 import { ClientCommand } from '../src/cli/client-command.js';
-import { readStdin } from '../src/cli/data-command.js';
+import { STDIN } from '../src/common/user-file.js';
+import { readYamlTree, toPlainValue, type YamlLimits } from '../src/config/yaml.js';
+
+const LIMITS: YamlLimits = {
+  of: `a transaction, which may have ${MAX_TXN_ITEMS} items`,
+  maxBytes: MAX_REQUEST_BYTES,
+  // An item with four fields has 35 tokens in indented JSON.
+  maxTokens: 50 * MAX_TXN_ITEMS,
+};
 
 export default class Txn extends ClientCommand<typeof Txn> {
   static override summary = 'Run a conditional transaction from stdin';
@@ -40,18 +47,8 @@ export default class Txn extends ClientCommand<typeof Txn> {
 
   async #readRequest(): Promise<TxnRequest> {
     if (process.stdin.isTTY) this.usageError('pass the transaction on stdin', 'rkv txn < FILE');
-    const input = await readStdin('request', MAX_REQUEST_BYTES);
-    if (!isUtf8(input)) this.usageError('stdin is not UTF-8; use keyBase64 and valueBase64');
-    const { parseDocument } = (await import('yaml')).default;
-    try {
-      const document = parseDocument(input.toString(), { intAsBigInt: true });
-      // An unquoted != is an unknown tag, which is only a warning.
-      const [problem] = [...document.errors, ...document.warnings];
-      if (problem !== undefined) throw problem;
-      return document.toJS();
-    } catch (error) {
-      const [reason] = (error as Error).message.split(':\n');
-      this.usageError(`stdin is not valid JSON or YAML: ${reason}`);
-    }
+    const root = await readYamlTree(STDIN, LIMITS);
+    if (root === null) this.usageError('stdin is empty', 'rkv txn < FILE');
+    return toPlainValue(root) as TxnRequest;
   }
 }

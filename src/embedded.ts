@@ -3,8 +3,10 @@
  * server is imported lazily so that client-only users do not load it.
  */
 
+import { RkvError } from './common/errors.js';
 import { resolveEmbeddedOptions } from './config/load.js';
 import type { ServerOptions } from './config/options.js';
+import { requireNoFormerStore } from './node/startup/former-data-dir.js';
 import type { RunningNode } from './node/types.js';
 import type { NodeId } from './shard/ids.js';
 
@@ -22,11 +24,20 @@ export interface EmbeddedOptions {
  * Starts a node in this process. Call `stop()` to transfer leadership and shut down. If `failed`
  * resolves, the node has stopped because of a fatal error.
  *
- * @throws {RkvError} `USAGE` for invalid options, before anything is written to disk; `PORT_TAKEN`,
- *   `IN_USE` or `WRONG_IDENTITY` if a port or the data directory cannot be used.
+ * @throws {RkvError} `USAGE`, before anything is written to disk, for invalid options or if the
+ *   patched LevelDB is missing and `allowStockLeveldb` is not set; `PORT_TAKEN`, `IN_USE`
+ *   or `WRONG_IDENTITY` if a port or the data directory cannot be used.
  */
 export async function startNode(embedded: EmbeddedOptions = {}): Promise<RunningNode> {
   const options = resolveEmbeddedOptions(embedded.options ?? {});
+  if (embedded.bootstrap?.size === 0)
+    throw new RkvError(
+      'USAGE',
+      'startNode: bootstrap is empty; name the nodes, or omit it for a single node',
+    );
+  requireNoFormerStore(options, String(embedded.options?.dataDir ?? options.dataDir));
+  const { requirePatchedLevelDb } = await import('./storage/engine/level-binary.js');
+  requirePatchedLevelDb(options);
   const node = await import('./node/node.js');
   return node.startNode({
     options,

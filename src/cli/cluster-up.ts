@@ -1,6 +1,8 @@
 /**
  * Implements `cluster up`: builds the spec from the flags, runs the launcher and shows progress.
  */
+
+import { rejectMistakenVariables } from '../config/environment.js';
 import { currentProgram } from '../launcher/child.js';
 import { fallbackHome, rkvHome } from '../launcher/home.js';
 import { loadClusterSpec, type SpecFlags } from '../launcher/spec.js';
@@ -32,6 +34,7 @@ export interface UpOutcome {
 
 /** Starts the cluster and rejects with the errors of `up`. Progress is drawn on stdout. */
 export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<UpOutcome> {
+  rejectMistakenVariables(process.env);
   const spec = await loadClusterSpec({
     file: flags.file,
     env: process.env,

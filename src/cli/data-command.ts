@@ -4,7 +4,7 @@ import { type Command, Flags, type Interfaces } from '@oclif/core';
 import { MAX_VALUE_BYTES } from '../api/limits.js';
 import type { ConnectOptions } from '../client/types.js';
 import { RkvError } from '../common/errors.js';
-import { statStdio } from '../common/stdio.js';
+import { readBytes, STDIN } from '../common/user-file.js';
 import { parseBytesArg } from './bytes.js';
 import { ClientCommand, durationFlag } from './client-command.js';
 
@@ -68,24 +68,8 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
 
   /** Decodes a value. `-` reads raw bytes from stdin, regardless of --hex. */
   protected async valueOrStdin(arg: string): Promise<Buffer> {
-    return arg === '-' ? readStdin('value', MAX_VALUE_BYTES) : this.value(arg);
+    return arg === '-'
+      ? readBytes(STDIN, { of: 'a value', maxBytes: MAX_VALUE_BYTES })
+      : this.value(arg);
   }
-}
-
-/**
- * Reads all of stdin, throwing `LIMIT` as soon as it exceeds `maxBytes`. Rejects a
- * directory, which Node reads as empty: `< "$DIR/$FILE"` with FILE unset would erase the value.
- */
-export async function readStdin(subject: string, maxBytes: number): Promise<Buffer> {
-  if (statStdio(0).isDirectory()) throw new RkvError('USAGE', 'stdin is a directory, not a file');
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of process.stdin) {
-    bytes += (chunk as Buffer).length;
-    if (bytes > maxBytes) {
-      throw new RkvError('LIMIT', `stdin exceeds the maximum ${subject} size of ${maxBytes} bytes`);
-    }
-    chunks.push(chunk as Buffer);
-  }
-  return Buffer.concat(chunks);
 }

@@ -7,9 +7,11 @@ import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { parseAddress, splitAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
+import { rejectMistakenVariables, type Variables } from './environment.js';
 import { envVarName, flagName, LISTENERS, OFF, type OptionValue } from './option-spec.js';
 import { defaultOptions, deriveLimits, type Options } from './options.js';
-import { parseOption } from './parse.js';
+import { parseOption, rawFromYaml } from './parse.js';
+import { baseDirectoryOf, expandHome, resolveFromFile } from './paths.js';
 import { isOptionName, OPTION_NAMES, type OptionName, optionSpec } from './specs.js';
 import { didYouMean } from './suggest.js';
 import {
@@ -17,7 +19,7 @@ import {
   validateConstraints,
   validateListenAddresses,
 } from './validate.js';
-import { readYaml, rejectUnknownKeys, type YamlMap } from './yaml.js';
+import { readYaml, rejectUnknownKeys, type YamlMap, type YamlNode } from './yaml.js';
 
 /** Where an option's value came from. `program` is an argument of `startNode`. */
 export type Origin = 'default' | 'file' | 'environment' | 'flag' | 'program';
@@ -27,13 +29,15 @@ export interface LoadedOptions {
   readonly origins: Readonly<Record<OptionName, Origin>>;
   /** Entries of the file whose keys are listed in `extraKeys`. */
   readonly extras: YamlMap;
+  /** See `OptionsBuilder.formerDataDir`. */
+  readonly formerDataDir: string;
 }
 
 export interface OptionSources {
   /** Path of a YAML configuration file. */
   readonly file?: string | undefined;
   readonly extraKeys?: readonly string[];
-  readonly env?: Readonly<Record<string, string | undefined>>;
+  readonly env?: Variables;
   /** Raw flag values, keyed by option name. */
   readonly flags?: Partial<Record<OptionName, OptionValue | undefined>>;
 }
@@ -42,17 +46,20 @@ export interface OptionSources {
 export async function loadOptions(sources: OptionSources): Promise<LoadedOptions> {
   const builder = new OptionsBuilder();
   const extras = new Map();
+  rejectMistakenVariables(sources.env ?? {});
   if (sources.file !== undefined) {
+    builder.placeDefaultDataDir(baseDirectoryOf(sources.file));
     const map = await readYaml(sources.file);
     rejectUnknownKeys(map, [...OPTION_NAMES, ...(sources.extraKeys ?? [])], sources.file);
     for (const [key, node] of map) {
       if (!isOptionName(key)) extras.set(key, node);
-      else builder.set(key, node.value, 'file', `${sources.file}:${node.line}`);
+      else builder.setFromFile(key, node, sources.file);
     }
   }
   builder.applyEnv(sources.env ?? {});
   builder.applyFlags(sources.flags ?? {});
-  return { options: builder.build(), origins: builder.origins, extras };
+  const { origins, formerDataDir } = builder;
+  return { options: builder.build(), origins, extras, formerDataDir };
 }
 
 /**
@@ -81,6 +88,17 @@ export function withAbsolutePaths(options: Options): Options {
   return { ...options, ...Object.fromEntries(paths) };
 }
 
+/**
+ * Whether an empty value, as left by an unset variable in a template, is an error. For these options,
+ * the default would open the node, or give it another store, identity or version.
+ */
+const needsValue = (name: OptionName): boolean =>
+  optionSpec(name).type === 'path' ||
+  /^(tls.*|nodeId|clusterId|clusterName|holdClusterVersion)$/.test(name);
+
+const emptyValueError = (subject: string): RkvError =>
+  new RkvError('USAGE', `${subject} is empty; give it a value, or remove it`);
+
 /** Accumulates option values on top of the defaults. Later values override earlier ones. */
 export class OptionsBuilder {
   readonly origins = Object.fromEntries(OPTION_NAMES.map((name) => [name, 'default'])) as Record<
@@ -88,24 +106,43 @@ export class OptionsBuilder {
     Origin
   >;
   readonly #values = defaultOptions();
+  /**
+   * The data directory as rkv 1.0 reads the same settings: from the working directory, with `~` as a
+   * name, and with YAML's `007` as 7. An existing node may have its store there.
+   */
+  formerDataDir = this.#values.dataDir;
+
+  placeDefaultDataDir(parent: string): void {
+    Object.assign(this.#values, { dataDir: resolve(parent, this.#values.dataDir) });
+  }
 
   /** @param source - Names the line, variable or flag in error messages. */
   set(name: OptionName, raw: unknown, origin: Origin, source: string): void {
     if (typeof raw === 'object' && raw !== null) {
       throw new RkvError('USAGE', `${source}: ${name} takes one value, not a list or map`);
     }
-    Object.assign(this.#values, { [name]: parseOption(name, raw as OptionValue, source) });
+    const value = parseOption(name, raw as OptionValue, source);
+    const isPath = optionSpec(name).type === 'path' && typeof value === 'string';
+    Object.assign(this.#values, { [name]: isPath ? expandHome(value, source) : value });
     this.origins[name] = origin;
+    if (name === 'dataDir') this.formerDataDir = String(value);
   }
 
-  applyEnv(env: Readonly<Record<string, string | undefined>>, names = OPTION_NAMES): void {
-    // Other unknown variables are harmless, but ignoring this one would leave the node open.
-    if (env.RKV_REQUIREPASS)
-      throw new RkvError('USAGE', 'RKV_REQUIREPASS is not supported', {
-        hint: 'use --admin-password-file',
-      });
+  /** Like `set`, for an entry of a YAML file. A relative path starts from that file's directory. */
+  setFromFile(name: OptionName, node: YamlNode, file: string): void {
+    const source = `${file}:${node.line}`;
+    if (node.value === null && node.text === '' && needsValue(name))
+      throw emptyValueError(`${source}: ${name}`);
+    const raw = rawFromYaml(name, node);
+    const isPath = optionSpec(name).type === 'path' && typeof raw === 'string' && raw.trim() !== '';
+    this.set(name, isPath ? resolveFromFile(raw, file, source) : raw, 'file', source);
+    if (name === 'dataDir') this.formerDataDir = String(node.value);
+  }
+
+  applyEnv(env: Variables, names = OPTION_NAMES): void {
     for (const name of names) {
       const text = env[envVarName(name)];
+      if (text === '' && needsValue(name)) throw emptyValueError(envVarName(name));
       if (text !== undefined && text !== '') this.set(name, text, 'environment', envVarName(name));
     }
   }

@@ -9,17 +9,25 @@ const MAX_LABEL_CHARS = 63;
 /** Label keys and values must be safe to use in tables, URLs and metrics. */
 const LABEL_PATTERN = /^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$/;
 
+/** Splits at commas, and drops blank items. */
+export const splitList = (text: string): string[] =>
+  text
+    .split(',')
+    .map((part) => part.trim())
+    .filter((part) => part !== '');
+
 /** Parses '1=host:7413,2=host:7423' into a map from node ID to peer address. Throws `USAGE`. */
 export function parseBootstrap(text: string, flag = '--bootstrap'): Map<NodeId, string> {
   return toBootstrapNodes(
-    text.split(',').map((part) => splitPair(part.trim(), flag)),
+    splitList(text).map((part) => splitPair(part, flag)),
     flag,
   );
 }
 
 /** Parses the bootstrap nodes from a YAML map of `1: host:7413` entries. */
 export function bootstrapFromYaml(node: YamlNode, path: string): Map<NodeId, string> {
-  return toBootstrapNodes(pairsFromYaml(node, path), `${path}:${node.line}`);
+  const isEmpty = isList(node.value) ? node.value.length === 0 : !isMap(node.value) && !node.text;
+  return toBootstrapNodes(isEmpty ? [] : pairsFromYaml(node, path), `${path}:${node.line}`);
 }
 
 function toBootstrapNodes(
@@ -32,6 +40,9 @@ function toBootstrapNodes(
       hint: '--bootstrap 1=host:7413,2=host:7423',
     });
   };
+  // Without a list, each node would create a cluster of its own.
+  if (pairs.length === 0)
+    fail('the bootstrap list is empty; name the nodes, or omit it for a single node');
   for (const [id, address] of pairs) {
     if (!/^\d{1,5}$/.test(id) || Number(id) < 1 || Number(id) > 65_535) {
       fail(`invalid node ID '${id}': expected 1 to 65535`);
@@ -47,10 +58,7 @@ function toBootstrapNodes(
 
 /** Parses a list of peer addresses such as 'host:7413,host:7423'. Throws `USAGE`. */
 export function parseJoin(text: string, source = '--join'): readonly string[] {
-  const list = text
-    .split(',')
-    .map((part) => part.trim())
-    .filter((part) => part !== '');
+  const list = splitList(text);
   const invalid = list.find((part) => !isAddress(part));
   if (invalid === undefined && list.length > 0) return [...new Set(list)];
   const reason =
@@ -59,8 +67,9 @@ export function parseJoin(text: string, source = '--join'): readonly string[] {
 }
 
 /** Parses the join addresses from a YAML string or list. */
-export function joinFromYaml({ line, value }: YamlNode, path: string): readonly string[] {
-  const items = isList(value) ? value.map((entry) => String(entry.value)) : [String(value)];
+export function joinFromYaml(node: YamlNode, path: string): readonly string[] {
+  const { line, value } = node;
+  const items = (isList(value) ? value : [node]).map(({ text }) => text);
   return parseJoin(items.join(','), `${path}:${line}`);
 }
 
@@ -106,8 +115,8 @@ function pairsFromYaml(node: YamlNode, path: string): readonly (readonly [string
   if (!isMap(node.value)) {
     throw new RkvError('USAGE', `${path}:${node.line}: expected 'name: value' lines`);
   }
-  return [...node.value].map(([name, { line, value }]) => {
-    if (value !== null && !isMap(value) && !isList(value)) return [name, String(value)];
+  return [...node.value].map(([name, { line, value, text }]) => {
+    if (value !== null && !isMap(value) && !isList(value)) return [name, text];
     throw new RkvError('USAGE', `${path}:${line}: '${name}' needs one value`);
   });
 }

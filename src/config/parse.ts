@@ -5,7 +5,14 @@ import { parseAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
 import { type IntSpec, OFF, type OptionValue } from './option-spec.js';
 import { type OptionName, optionSpec } from './specs.js';
-import { formatByteSize, parseBytes, parseMs } from './units.js';
+import {
+  explainAmbiguousDuration,
+  explainAmbiguousSize,
+  formatByteSize,
+  parseBytes,
+  parseMs,
+} from './units.js';
+import type { YamlNode } from './yaml.js';
 
 /**
  * Parses a raw value or throws `USAGE`.
@@ -18,12 +25,15 @@ export function parseOption(name: OptionName, raw: OptionValue, source: string):
     throw new RkvError('USAGE', `${source}: ${name} must be ${expected}, not '${String(raw)}'`);
   };
   switch (spec.type) {
-    case 'int':
+    case 'int': {
       if (raw === 'auto' && spec.default === 'auto') return raw;
-      return parseInteger(spec, raw) ?? fail(describeRange(spec));
+      const advice = explainAmbiguity(spec, String(raw));
+      if (advice === null) return parseInteger(spec, raw) ?? fail(describeRange(spec));
+      throw new RkvError('USAGE', `${source}: ${name} '${raw}' is ambiguous: ${advice}`);
+    }
     case 'bool':
-      if (raw === true || raw === 'true' || raw === '1') return true;
-      if (raw === false || raw === 'false' || raw === '0') return false;
+      if (/^(true|yes|on|1)$/i.test(String(raw))) return true;
+      if (/^(false|no|off|0)$/i.test(String(raw))) return false;
       return fail('true or false');
     case 'enum':
       return typeof raw === 'string' && spec.values.includes(raw)
@@ -34,7 +44,7 @@ export function parseOption(name: OptionName, raw: OptionValue, source: string):
       if (raw === null && spec.default === null) return null;
       if (name === 'notifyKeyspaceEvents' && parseEventFlags(String(raw)) === null)
         return fail('a combination of the letters KEAg$lshzxetdmn');
-      return raw !== null && String(raw) !== '' ? String(raw) : fail('a non-empty string');
+      return raw !== null && String(raw).trim() !== '' ? String(raw) : fail('a non-empty string');
     case 'address':
       if (raw === null && spec.default === null) return null;
       // YAML 1.1 parses a bare `off` as false.
@@ -42,6 +52,24 @@ export function parseOption(name: OptionName, raw: OptionValue, source: string):
       if (typeof raw === 'string' && isAddress(raw)) return raw;
       return fail(`an address like 127.0.0.1:7410${spec.mayBeOff === true ? ', or off' : ''}`);
   }
+}
+
+/** In much of the world, 10.000 is ten thousand. */
+const HAS_THOUSANDS_SEPARATOR = /^\d{1,3}([.,]\d{3})+$/;
+
+function explainAmbiguity({ unit }: IntSpec, text: string): string | null {
+  if (HAS_THOUSANDS_SEPARATOR.test(text)) return 'write a whole number without separators';
+  if (unit === 'count') return null;
+  return unit === 'ms' ? explainAmbiguousDuration(text) : explainAmbiguousSize(text);
+}
+
+/** Returns what `parseOption` takes for a YAML scalar. A name or path such as `007` stays as typed. */
+export function rawFromYaml(name: OptionName, { value, text }: YamlNode): unknown {
+  if (value === null || typeof value === 'object') return value;
+  const { type } = optionSpec(name);
+  if (type === 'address' && value === false) return value;
+  const isNumber = typeof value === 'number' || typeof value === 'bigint';
+  return type === 'int' && isNumber && !HAS_THOUSANDS_SEPARATOR.test(text) ? Number(value) : text;
 }
 
 function parseInteger(spec: IntSpec, raw: OptionValue): number | null {

@@ -2,13 +2,14 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import {
   HAS_POSIX_SIGNALS,
   identifyProcess,
   type ProcessIdentity,
   toModuleSpecifier,
 } from '../common/platform.js';
+import { adviceForVariable, NODE_VARIABLES, unknownVariables } from '../config/environment.js';
 import {
   type ChildReport,
   type ChildRequestBody,
@@ -18,9 +19,9 @@ import {
 } from '../config/launcher-ipc.js';
 import { toFlags } from '../config/load.js';
 import { SEMI_SPACE_MIB } from '../config/memory.js';
-import { envVarName, flagName } from '../config/option-spec.js';
+import { flagName } from '../config/option-spec.js';
 import { defaultOptions, type Options } from '../config/options.js';
-import { OPTION_NAMES } from '../config/specs.js';
+import { isMarkedCompressed } from '../storage/engine/compression-marker.js';
 import { PORT_NAMES } from './ports.js';
 import type { NodeRecord } from './record.js';
 
@@ -80,9 +81,13 @@ export interface Child {
 
 function serveArgs(spec: ChildSpec): string[] {
   const { node, options } = spec;
+  // A local cluster is for development, and must start without a compiler. A compressed store shows
+  // that the patched LevelDB has worked here, so the user decides about that one.
+  const allowStockLeveldb =
+    options.allowStockLeveldb || !isMarkedCompressed(join(node.dataDir, 'db'));
   return [
     'serve',
-    ...toFlags(defaultOptions({ ...options, dataDir: node.dataDir })),
+    ...toFlags(defaultOptions({ ...options, allowStockLeveldb, dataDir: node.dataDir })),
     `--node-id=${node.id}`,
     // A cluster of 1.0.0-rc.1 has no Sentinel port, and its nodes must get as far as the version check.
     ...PORT_NAMES.map((name) => `--listen-${flagName(name)}=127.0.0.1:${node.ports?.[name] ?? 0}`),
@@ -105,8 +110,9 @@ const faultArgs = (dialPeers: ChildSpec['dialPeers']): string[] =>
  */
 export function childEnvironment(): Record<string, string | undefined> {
   const env: Record<string, string | undefined> = { ...process.env };
-  for (const name of [...OPTION_NAMES.map(envVarName), 'RKV_BOOTSTRAP', 'RKV_JOIN'])
-    delete env[name];
+  // A node would refuse these, but they may belong to the application whose tests start the cluster.
+  const mistakable = unknownVariables(env).filter((name) => adviceForVariable(name) !== null);
+  for (const name of [...NODE_VARIABLES, ...mistakable]) delete env[name];
   env.NODE_OPTIONS = resolveNodeOptions();
   // Without these, bin/run.js would start a second process to set them.
   env.UV_THREADPOOL_SIZE = '16';

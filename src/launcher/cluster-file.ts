@@ -3,6 +3,7 @@
 import { RkvError } from '../common/errors.js';
 import type { OptionsBuilder } from '../config/load.js';
 import { labelsFromYaml } from '../config/membership.js';
+import { resolveFromFile } from '../config/paths.js';
 import { OPTION_NAMES, type OptionName } from '../config/specs.js';
 import {
   isList,
@@ -56,7 +57,7 @@ export async function readClusterFile(path: string, builder: OptionsBuilder) {
   rejectUnknownKeys(map, FILE_KEYS, path);
   for (const name of TOP_LEVEL_OPTIONS) {
     const node = map.get(name);
-    if (node !== undefined) builder.set(name, node.value, 'file', `${path}:${node.line}`);
+    if (node !== undefined) builder.setFromFile(name, node, path);
   }
   const options = map.get('options');
   if (options !== undefined && options.value !== null) applyOptions(options, path, builder);
@@ -66,10 +67,12 @@ export async function readClusterFile(path: string, builder: OptionsBuilder) {
   }
   return {
     name: getString(map, 'name', path),
+    /** The name as rkv 1.0 reads it, for which `007` is 7. */
+    formerName: map.get('name')?.value?.toString(),
     nodes: parseNodes(map.get('nodes'), path),
     basePort: getNumber(map, 'basePort', path),
     hasAutoPorts: ports !== undefined,
-    dataDir: getString(map, 'dataDir', path),
+    dataDir: getDataDir(map, path),
   };
 }
 
@@ -82,13 +85,14 @@ function applyOptions(options: YamlNode, path: string, builder: OptionsBuilder):
     if (!SHARED_OPTIONS.includes(name)) {
       throw invalidAt(path, node, `${name} is set by rkv for each node; remove it from options`);
     }
-    builder.set(name, node.value, 'file', `${path}:${node.line}`);
+    builder.setFromFile(name, node, path);
   }
 }
 
 function parseNodes(node: YamlNode | undefined, path: string): number | NodeSpec[] | undefined {
   if (node === undefined) return undefined;
-  if (typeof node.value === 'number') return node.value;
+  const count = toInteger(node);
+  if (count !== null) return count;
   if (!isList(node.value) || node.value.length === 0 || node.value.length > MAX_NODES) {
     throw invalidAt(path, node, 'nodes must be a number or a list of nodes');
   }
@@ -115,7 +119,7 @@ function parseNodes(node: YamlNode | undefined, path: string): number | NodeSpec
       id,
       labels: labels === undefined ? {} : labelsFromYaml(labels, path),
       ports: nodePorts,
-      dataDir: getString(entry.value, 'dataDir', path) ?? null,
+      dataDir: getDataDir(entry.value, path) ?? null,
     };
   });
 }
@@ -123,10 +127,9 @@ function parseNodes(node: YamlNode | undefined, path: string): number | NodeSpec
 /** Accepts 'auto', the first of six consecutive ports, or a map from listener name to port. */
 function parsePorts(node: YamlNode | undefined, path: string): PortsSpec {
   if (node === undefined || node.value === null) return null;
-  const isPort = (value: unknown): value is number =>
-    Number.isSafeInteger(value) && (value as number) >= 1 && (value as number) <= 65_530;
   if (node.value === 'auto') return 'auto';
-  if (isPort(node.value)) return consecutivePorts(node.value);
+  const first = toPort(node);
+  if (first !== null) return consecutivePorts(first);
   if (!isMap(node.value)) {
     throw invalidAt(
       path,
@@ -135,27 +138,44 @@ function parsePorts(node: YamlNode | undefined, path: string): PortsSpec {
     );
   }
   rejectUnknownKeys(node.value, PORT_NAMES, path);
-  const grpc = node.value.get('grpc')?.value;
-  if (!isPort(grpc)) throw invalidAt(path, node, 'ports.grpc must be set to a port number');
+  const grpc = toPort(node.value.get('grpc'));
+  if (grpc === null) throw invalidAt(path, node, 'ports.grpc must be set to a port number');
   const ports: Record<string, number> = { ...consecutivePorts(grpc) };
   for (const [listener, entry] of node.value) {
-    if (!isPort(entry.value)) throw invalidAt(path, entry, 'invalid port number');
-    ports[listener] = entry.value;
+    const port = toPort(entry);
+    if (port === null) throw invalidAt(path, entry, 'invalid port number');
+    ports[listener] = port;
   }
   return ports as unknown as NodePorts;
 }
 
+/** Accepts quoted digits too, which templates produce. */
+function toInteger({ value, text }: YamlNode): number | null {
+  return typeof value === 'bigint' || /^\d+(\.0)?$/.test(text) ? Number(value) : null;
+}
+
+function toPort(node: YamlNode | undefined): number | null {
+  const port = node === undefined ? null : toInteger(node);
+  return port !== null && port >= 1 && port <= 65_530 ? port : null;
+}
+
 function getString(map: YamlMap, key: string, path: string): string | undefined {
   const node = map.get(key);
-  if (node === undefined || node.value === null) return undefined;
-  if (typeof node.value === 'string' && node.value !== '') return node.value;
-  if (typeof node.value === 'number') return String(node.value);
-  throw invalidAt(path, node, `${key} must be a string`);
+  // An explicit `null` selects the default. A missing value is a mistake.
+  if (node === undefined || (node.value === null && node.text !== '')) return undefined;
+  if (node.text.trim() !== '') return node.text;
+  throw invalidAt(path, node, `${key} must be a non-empty string`);
+}
+
+function getDataDir(map: YamlMap, path: string): string | undefined {
+  const dir = getString(map, 'dataDir', path);
+  return dir && resolveFromFile(dir, path, `${path}:${map.get('dataDir')?.line}`);
 }
 
 function getNumber(map: YamlMap, key: string, path: string): number | undefined {
   const node = map.get(key);
   if (node === undefined || node.value === null) return undefined;
-  if (typeof node.value === 'number') return node.value;
-  throw invalidAt(path, node, `${key} must be a number`);
+  const value = toInteger(node);
+  if (value !== null) return value;
+  throw invalidAt(path, node, `${key} must be a whole number`);
 }

@@ -6,6 +6,7 @@
 import { RkvError } from '../common/errors.js';
 import { OptionsBuilder, withAbsolutePaths } from '../config/load.js';
 import type { Options } from '../config/options.js';
+import { expandHome } from '../config/paths.js';
 import { OPTION_NAMES, OPTION_SPECS, type OptionName } from '../config/specs.js';
 import {
   type ClusterFile,
@@ -15,8 +16,9 @@ import {
   readClusterFile,
   SHARED_OPTIONS,
 } from './cluster-file.js';
-import { DEFAULT_CLUSTER, type Environment, validateClusterName } from './home.js';
+import { DEFAULT_CLUSTER, type Environment, rkvHome, validateClusterName } from './home.js';
 import { MAX_NODES_PER_BASE } from './ports.js';
+import { isRecorded } from './record.js';
 
 export interface ClusterSpec {
   readonly name: string;
@@ -66,6 +68,8 @@ export async function loadClusterSpec(sources: {
   });
 
   const name = flags.name ?? (sources.env.RKV_CLUSTER || undefined) ?? file?.name;
+  if (file !== null && name === file.name) requireSameCluster(file, sources.env);
+  if (flags.dataDir?.trim() === '') throw new RkvError('USAGE', '--data-dir is empty');
   const nodes = resolveNodes(flags, file);
   const explicitNodes = Array.isArray(file?.nodes)
     ? 'list'
@@ -80,12 +84,24 @@ export async function loadClusterSpec(sources: {
     explicitOptions: OPTION_NAMES.filter((name) => builder.origins[name] !== 'default'),
     explicitNodes,
     basePort,
-    dataDir: flags.dataDir ?? file?.dataDir ?? null,
+    dataDir: flags.dataDir ? expandHome(flags.dataDir, '--data-dir') : (file?.dataDir ?? null),
     notes: builder.origins.replicas === 'default' ? replicationWarnings(nodes.length) : [],
   };
   // Without an explicit count, defer the check: an existing cluster may exceed the default size.
   if (explicitNodes !== false) validateReplicationFactor(spec);
   return spec;
+}
+
+/** Throws `CONFLICT` if the file would create a new cluster, although it has one under another name. */
+function requireSameCluster({ name, formerName }: ClusterFile, env: Environment): void {
+  if (name === undefined || formerName === undefined || name === formerName) return;
+  const home = rkvHome(env);
+  if (isRecorded(home, name) || !isRecorded(home, formerName)) return;
+  throw new RkvError(
+    'CONFLICT',
+    `the file names the cluster '${name}', but rkv 1.0 reads that as '${formerName}', which exists`,
+    { hint: `write name: ${formerName} to use that cluster, or name: '${name}' for a new one` },
+  );
 }
 
 function resolveNodes(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {

@@ -7,6 +7,7 @@ import { RkvError } from '../common/errors.js';
 import { DESCRIPTORS_PER_PORT } from '../common/listener.js';
 import { createLog, type Logger } from '../common/logging/logger.js';
 import { openFileLimit } from '../common/platform.js';
+import { unknownVariables } from '../config/environment.js';
 import { type ChildReport, reportToParent, toErrorReport } from '../config/launcher-ipc.js';
 import { type LoadedOptions, loadOptions } from '../config/load.js';
 import {
@@ -16,6 +17,7 @@ import {
   parseBootstrap,
   parseJoin,
   parseLabels,
+  splitList,
 } from '../config/membership.js';
 import type { OptionValue } from '../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../config/options.js';
@@ -26,6 +28,7 @@ import { monitorMemory } from '../memory/gc.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
 import { FaultInjector, handleLauncherRequests } from './faults.js';
 import { runNodeProcess } from './process.js';
+import { requireNoFormerStore } from './startup/former-data-dir.js';
 import { startWhenPortsFree, waitForListenHosts } from './startup/listen-ports.js';
 import { JOIN_TIMEOUT_MS, type JoinOptions, type NodeOptions } from './types.js';
 
@@ -71,6 +74,8 @@ export async function serve(request: ServeRequest): Promise<number> {
     handleLauncherRequests(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
   }
   return runNodeProcess(async () => {
+    const { requirePatchedLevelDb } = await import('../storage/engine/level-binary.js');
+    requirePatchedLevelDb(options);
     await waitForListenHosts(options, LISTEN_HOST_TIMEOUT_MS, log.logger);
     const { startNode } = await import('./node.js');
     const { systemEnvironment } = await import('./environment.js');
@@ -89,6 +94,7 @@ export async function resolveServe(request: ServeRequest) {
     env: request.env,
     flags: request.flags,
   });
+  requireNoFormerStore(loaded.options, loaded.formerDataDir);
   const { ordinal } = request;
   // With an ordinal, the stored identity may yet be retired.
   const recorded = ordinal === undefined ? await readIdentity(loaded.options.dataDir) : null;
@@ -129,6 +135,14 @@ export async function resolveServe(request: ServeRequest) {
         'the data directory is already initialized, so the bootstrap list does not create a new cluster';
       logger.info({}, message);
     }
+    for (const name of unknownVariables(request.env))
+      logger.warn({}, `${name} is not a setting of rkv, and has no effect`);
+    const clientPassword = ['RKV_PASSWORD', 'RKV_PASSWORD_FILE'].find((name) => request.env[name]);
+    if (clientPassword && options.adminPasswordFile === null && !recorded?.hasUsers)
+      logger.warn(
+        {},
+        `${clientPassword} is for clients; a node's password needs --admin-password-file`,
+      );
     if (loaded.options.engine === 'memory')
       logger.warn({}, 'log and state are in memory: a restarted node must rejoin as a new member');
   };
@@ -145,11 +159,17 @@ function resolveMembership(request: ServeRequest, { extras }: LoadedOptions) {
     bootstrap: fromFile('bootstrap', bootstrapFromYaml),
     seeds: fromFile('join', joinFromYaml),
   };
-  const bootstrap = request.bootstrap ?? request.env.RKV_BOOTSTRAP;
-  const seeds = request.join ?? (request.env.RKV_JOIN || undefined);
+  const joinText = request.join ?? request.env.RKV_JOIN;
+  const joinSource = request.join === undefined ? 'RKV_JOIN' : '--join';
+  const seeds = joinText === undefined ? listed.seeds : parseJoin(joinText, joinSource);
+  const bootstrapText = request.bootstrap ?? request.env.RKV_BOOTSTRAP;
+  const bootstrapSource = request.bootstrap === undefined ? 'RKV_BOOTSTRAP' : '--bootstrap';
+  // A node that joins creates no cluster, so it may blank a list that it shares with the first nodes.
+  const isUnset =
+    bootstrapText === undefined || (seeds !== null && splitList(bootstrapText).length === 0);
   return {
-    bootstrap: bootstrap ? parseBootstrap(bootstrap) : listed.bootstrap,
-    seeds: seeds === undefined ? listed.seeds : parseJoin(seeds),
+    bootstrap: isUnset ? listed.bootstrap : parseBootstrap(bootstrapText, bootstrapSource),
+    seeds,
     labels: { ...fromFile('labels', labelsFromYaml), ...parseLabels(request.labels) },
   };
 }

@@ -142,6 +142,7 @@ describe('rkv verify', () => {
         listenSentinel: 'off',
         listenHttp: 'off',
         diskReserveBytes: 4 * 1024 * 1024,
+        allowStockLeveldb: true,
       },
     });
     const path = join(dir, 'bench.jsonl');

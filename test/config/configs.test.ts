@@ -15,7 +15,7 @@ describe('configs', () => {
   it('reference.yaml matches the option specs (regenerate with npm run gen docs)', async () => {
     expect(readFileSync(join(CONFIGS, 'reference.yaml'), 'utf8')).toBe(renderReference());
     const { options } = await loadOptions({ file: join(CONFIGS, 'reference.yaml') });
-    expect(options).toEqual(defaultOptions());
+    expect(options).toEqual(defaultOptions({ dataDir: join(CONFIGS, 'data') }));
   });
 
   it('server.yaml loads', async () => {

@@ -1,8 +1,9 @@
 /** Option precedence, validation and error messages. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { homedir, tmpdir } from 'node:os';
+import { join, relative, resolve } from 'node:path';
 import { type Interfaces, Parser } from '@oclif/core';
+import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { optionFlags, optionsFromFlags } from '../../src/cli/option-flags.js';
 import { loadOptions, resolveEmbeddedOptions, toFlags } from '../../src/config/load.js';
@@ -37,7 +38,14 @@ describe('precedence', () => {
     const env = { RKV_SHARDS: '16', RKV_BALANCE_MS: '200ms' };
     const loaded = await loadOptions({ file, env, flags: { balanceMs: 250 } });
     expect(loaded.options).toEqual(
-      defaultOptions({ nodeId: 2, shards: 16, electionMs: 2000, heartbeatMs: 200, balanceMs: 250 }),
+      defaultOptions({
+        nodeId: 2,
+        shards: 16,
+        electionMs: 2000,
+        heartbeatMs: 200,
+        balanceMs: 250,
+        dataDir: join(dir, 'data'),
+      }),
     );
     const { nodeId, shards, balanceMs, engine } = loaded.origins;
     expect({ nodeId, shards, balanceMs, engine }).toEqual({
@@ -70,12 +78,100 @@ describe('precedence', () => {
   });
 });
 
+describe('a file as people write it', () => {
+  const load = async (text: string) =>
+    (await loadOptions({ file: await writeConfig(text) })).options;
+
+  it('gives the same options for any line end, BOM, quoting and spacing', async () => {
+    const word = fc.oneof(
+      fc.constantFrom(
+        '007',
+        '1.10',
+        '01',
+        '1e3',
+        '0x1F',
+        'TRUE',
+        '.inf',
+        '+1',
+        '12345678901234567890',
+      ),
+      fc.stringMatching(/^[a-m0-9][a-z0-9.]{0,8}$/),
+    );
+    const style = fc.record({
+      lineEnd: fc.constantFrom('\n', '\r\n', '\r'),
+      start: fc.constantFrom('', '\ufeff'),
+      quote: fc.constantFrom('', '"', "'"),
+      space: fc.constantFrom(' ', '   ', '\t'),
+      filler: fc.constantFrom([], [''], ['# comment'], ['---']),
+    });
+    await fc.assert(
+      fc.asyncProperty(
+        word,
+        fc.integer({ min: 1, max: 256 }),
+        style,
+        async (name, shards, style) => {
+          const { lineEnd, start, quote, space, filler } = style;
+          const lines = Object.entries({ clusterName: name, adminPasswordFile: name, shards }).map(
+            ([key, value]) => `${key}:${space}${quote}${value}${quote}${space}`,
+          );
+          expect(await load(start + ['# rkv', ...filler, ...lines].join(lineEnd))).toMatchObject({
+            clusterName: name,
+            adminPasswordFile: join(dir, name),
+            shards,
+          });
+        },
+      ),
+    );
+  });
+
+  it.each([
+    ['memory: 2Gi', { memory: 2 * 1024 ** 3 }],
+    ['watchRetentionMs: 1h30m', { watchRetentionMs: 5_400_000 }],
+    ['maxConnections: 1e3', { maxConnections: 1000 }],
+    ['holdClusterVersion: Yes', { holdClusterVersion: true }],
+    ['clusterName: &name a\nleaderZone: *name', { leaderZone: 'a' }],
+    ['<<: [{shards: 2, nodeId: 2}, {shards: 3}]\nnodeId: 4', { shards: 2, nodeId: 4 }],
+    ['clusterName: !!str 010', { clusterName: '010' }],
+    ['adminPasswordFile: null\nleaderZone:', { adminPasswordFile: null, leaderZone: null }],
+    ['dataDir: ~/store', { dataDir: join(homedir(), 'store') }],
+  ])('reads %j', async (text, options) => expect(await load(text)).toMatchObject(options));
+
+  it.each([
+    ['dataDir: !env DATA', 'the tag !env is not supported'],
+    ['dataDir: $DATA/rkv', 'does not expand'],
+    ['dataDir: ~rkv/data', 'does not expand'],
+    ['memory: 512m', 'write 512MiB or 512MB'],
+    ['jobBytesPerSecond: 100Mb/s', 'b can mean bits'],
+    ['watchRetentionMs: 1M', 'M can mean months'],
+    ['watchRetentionMs: 1h30', 'must be a duration'],
+    ['maxConnections: 10.000', 'without separators'],
+    ['httpAllowedHosts: *.example.com', 'quote text with a *'],
+    ['shards: 1\n---\nadminPasswordFile: a', ':2: expected only one YAML document'],
+    [' \n', 'is empty'],
+  ])('refuses %j by name', async (text, message) => {
+    expect(await usageMessage(load(text))).toContain(message);
+  });
+
+  it('resolves the paths of the file against it, and leaves others to the working directory', async () => {
+    const file = relative('.', await writeConfig('adminPasswordFile: ../password\n'));
+    expect((await loadOptions({ file })).options).toMatchObject({
+      dataDir: join(dir, 'data'),
+      adminPasswordFile: join(dir, '../password'),
+    });
+    const sources = { file, flags: { dataDir: 'here' }, env: { RKV_ADMIN_PASSWORD_FILE: '~/pw' } };
+    expect((await loadOptions(sources)).options).toMatchObject({
+      dataDir: 'here',
+      adminPasswordFile: join(homedir(), 'pw'),
+    });
+  });
+});
+
 describe('validation', () => {
   it.each([
     ['nodeId: 1\nshard: 4\n', ":2: unknown key 'shard'; did you mean 'shards'?"],
     ['frobnicate: 4\n', ":1: unknown key 'frobnicate'"],
     ['shards: [4\n', ':2: Flow sequence'],
-    ['shards: 4\nshards: 5\n', ':2: Map keys must be unique'],
+    ['shards: 4\nshards: 5\n', ":2: 'shards' is listed twice"],
     ['- 1\n', ": expected 'name: value' lines"],
     ['shards:\n  - 1\n', ':1: shards takes one value, not a list or map'],
     ['\nshards: 257\n', ":2: shards must be an integer from 1 to 256, or auto, not '257'"],
@@ -97,14 +193,66 @@ describe('validation', () => {
     expect(await usageMessage(loadOptions({ flags: { nodeId: 0 } }))).toContain('--node-id: ');
   });
 
-  it('rejects a password in RKV_REQUIREPASS instead of ignoring it', async () => {
-    const message = await usageMessage(loadOptions({ env: { RKV_REQUIREPASS: 'secret' } }));
-    expect(message).toContain('RKV_REQUIREPASS is not supported');
+  it.each([
+    ['RKV_ADMIN_PASSWORD', 'put the password in a file'],
+    ['RKV_REQUIREPASS', 'put the password in a file'],
+    ['RKV_ROOT_PASSWORD_FILE', 'RKV_ADMIN_PASSWORD_FILE'],
+    ['RKV_ADMIN_PASWORD_FILE', 'did you mean RKV_ADMIN_PASSWORD_FILE?'],
+    ['RKV_AUTH', 'RKV_ADMIN_PASSWORD_FILE'],
+    ['RKV_TLS_CERT', 'RKV_TLS_CERT_FILE'],
+    ['RKV_SSL_ENABLED', 'RKV_TLS_CERT_FILE'],
+    ['RKV_TLS_CLIENTAUTH', 'did you mean RKV_TLS_CLIENT_AUTH?'],
+    ['RKV_BOOSTRAP', 'did you mean RKV_BOOTSTRAP?'],
+    ['RKV_PEERS', 'RKV_BOOTSTRAP'],
+    ['RKV_DATADIR', 'did you mean RKV_DATA_DIR?'],
+    ['rkv_admin_password_file', 'did you mean RKV_ADMIN_PASSWORD_FILE?'],
+    ['RKV_CONFIG', '--config'],
+  ])('rejects %s instead of ignoring it', async (name, hint) => {
+    await expect(loadOptions({ env: { [name]: 's3cret' } })).rejects.toMatchObject({
+      code: 'USAGE',
+      message: `${name} is not a setting of rkv; correct or unset it`,
+      details: { hint: expect.stringContaining(hint) },
+    });
+  });
+
+  it('accepts the variables of clients, of Kubernetes services and of scripts', async () => {
+    const client =
+      `CACERT CLIENT_CERT CLIENT_KEY CLUSTER DEBUG ENDPOINTS EVENT_KEY FENCING_TOKEN HOME
+      FROM_PASSWORD HTTP_URL LOCK_KEY PASSWORD PASSWORD_FILE SERVER_NAME TLS USER`.split(/\s+/);
+    const scripts = ['VERSION', 'IMAGE', 'URL', 'HOST', 'SEED', 'LIMITS_SEED', 'TEST_RUNS'];
+    const links = ['', 'NODES_', 'TLS_', 'AUTH_', 'PEER_'].flatMap((service) =>
+      ['SERVICE_HOST', 'SERVICE_PORT', 'SERVICE_PORT_GRPC', 'PORT', 'PORT_7410_TCP_ADDR'].map(
+        (suffix) => service + suffix,
+      ),
+    );
+    const names = [...client, ...scripts, ...links];
+    const env = Object.fromEntries(names.map((name) => [`RKV_${name}`, 'tcp://10.0.0.1:7410']));
+    expect((await loadOptions({ env })).options).toEqual(defaultOptions());
+  });
+
+  it.each([
+    'adminPasswordFile',
+    'dataDir',
+    'tlsCertFile',
+    'tlsClientAuth',
+    'tlsPeerNames',
+    'nodeId',
+    'clusterId',
+    'holdClusterVersion',
+  ])('rejects an empty %s from every source', async (name) => {
+    for (const empty of ['', ' ']) {
+      await usageMessage(loadOptions({ env: { [envVarName(name)]: empty } }));
+      await usageMessage(loadOptions({ flags: { [name]: empty } }));
+    }
+    for (const empty of ['', "''", '[]'])
+      await usageMessage(loadOptions({ file: await writeConfig(`${name}: ${empty}\n`) }));
   });
 
   it('names a missing file', async () => {
     const path = join(dir, 'none.yaml');
-    expect(await usageMessage(loadOptions({ file: path }))).toBe(`cannot read ${path}: ENOENT`);
+    expect(await usageMessage(loadOptions({ file: path }))).toContain(
+      `cannot read ${path}: ENOENT`,
+    );
   });
 
   it('rejects inconsistent options and gives the reason', async () => {
@@ -201,7 +349,10 @@ it.each([
     { env: { [envVarName(name)]: `${value}` } },
     { file: await writeConfig(`${name}: ${value}\n`) },
   ])
-    expect((await loadOptions(source)).options).toEqual(expected);
+    expect((await loadOptions(source)).options).toEqual({
+      ...expected,
+      dataDir: expect.any(String),
+    });
   expect(resolveEmbeddedOptions({ [name]: value })[name]).toBe(value);
 });
 

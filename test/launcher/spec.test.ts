@@ -1,8 +1,9 @@
 /** Loading and validating the cluster spec. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { homedir, tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { recordPath } from '../../src/launcher/record.js';
 import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
 
 let dir: string;
@@ -51,6 +52,30 @@ describe('cluster spec', () => {
     expect(options.adminPasswordFile).toBe(`${process.cwd()}/password`);
   });
 
+  it("resolves the file's paths against it", async () => {
+    const nodes = 'nodes: [{dataDir: 007}, {dataDir: ~/b}, {id: "7", ports: "9000"}]\n';
+    expect(await load(`${nodes}dataDir: all\noptions: {adminPasswordFile: pw}`)).toMatchObject({
+      dataDir: join(dir, 'all'),
+      options: { adminPasswordFile: join(dir, 'pw') },
+      nodes: [
+        { dataDir: join(dir, '007') },
+        { dataDir: join(homedir(), 'b') },
+        { id: 7, ports: { grpc: 9000 } },
+      ],
+    });
+    expect((await load('nodes: "1"')).nodes).toHaveLength(1);
+  });
+
+  it('keeps a name as typed, unless that would leave a cluster behind', async () => {
+    const env = { RKV_HOME: join(dir, 'home') };
+    expect((await load('name: 007', {}, env)).name).toBe('007');
+    const record = recordPath(env.RKV_HOME, '7');
+    await mkdir(dirname(record), { recursive: true });
+    await writeFile(record, '');
+    await expect(load('name: 007', {}, env)).rejects.toThrow(/'007'.*'7', which exists/);
+    expect((await load("name: '007'", {}, env)).name).toBe('007');
+  });
+
   it('ignores variables that belong to one node', async () => {
     const env = { RKV_NODE_ID: '7', RKV_DATA_DIR: '/x', RKV_LISTEN_GRPC: 'nonsense' };
     const spec = await load(null, {}, env);
@@ -88,7 +113,7 @@ describe('cluster spec', () => {
           redisCluster: 9104,
           sentinel: 9105,
         },
-        dataDir: '/d',
+        dataDir: resolve('/d'),
       },
     ]);
   });
@@ -143,6 +168,8 @@ describe('invalid specs', () => {
     ['a wrong label', 'nodes:\n  - {labels: {zone: "a b"}}\n', {}, 2, "invalid label 'a b'"],
     ['an empty label', 'nodes:\n  - id: 1\n    labels:\n      zone:\n', {}, 2, ":4: 'zone' needs"],
     ['a list as label', 'nodes:\n  - {labels: {zone: [a]}}\n', {}, 2, ":2: 'zone' needs one value"],
+    ['an empty directory', 'dataDir:\n', {}, 2, ':1: dataDir must be a non-empty string'],
+    ['an empty --data-dir', null, { dataDir: '' }, 2, '--data-dir is empty'],
     ['no YAML', 'nodes: [1\n', {}, 2, 'cluster.yaml:2:'],
     ['nodes as text', 'nodes: three\n', {}, 2, ':1: nodes must be a number or a list'],
     [

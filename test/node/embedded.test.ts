@@ -19,6 +19,7 @@ const options = () => ({
   listenSentinel: 'off',
   listenHttp: 'off',
   diskReserveBytes: 4 * 1024 * 1024,
+  allowStockLeveldb: true,
 });
 
 describe('an embedded node', () => {
@@ -54,6 +55,11 @@ describe('an embedded node', () => {
     );
     expect(error).toMatchObject({ code: 'USAGE', message: expect.stringContaining(message) });
     expect(await readdir(dir)).toEqual([]);
+  });
+
+  it('rejects an empty bootstrap list', async () => {
+    const starting = startNode({ options: options(), bootstrap: new Map() });
+    await expect(starting).rejects.toThrow('bootstrap is empty');
   });
 
   it('keeps its data directory when the working directory changes', async () => {

@@ -1,9 +1,9 @@
 /** How `serve` resolves options from flags, file, environment and an existing data directory. */
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { resolve as absolute, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { openDataDir } from '../../src/cluster/membership/data-dir.js';
 import { bootstrapClusterId } from '../../src/cluster/membership/initial-groups.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
@@ -32,9 +32,13 @@ const resolve = async (changes: Partial<ServeRequest> = {}) =>
     ...changes,
   });
 
-async function initializeDataDir(id: number, shards: number): Promise<void> {
+async function initializeDataDir(
+  id: number,
+  shards: number,
+  dataDir = join(dir, 'data'),
+): Promise<void> {
   const opened = await openDataDir({
-    dir: join(dir, 'data'),
+    dir: dataDir,
     nodeId: nodeId(id),
     clusterId: 'c',
     immutableOptions: immutableOptions(defaultOptions({ shards })),
@@ -98,6 +102,64 @@ describe('serve', () => {
     expect(explicit.options).toMatchObject({ nodeId: 4, shards: 8 });
   });
 
+  it.each(['', "''", '[]', '{}', 'null'])('refuses %j as a list in the file', async (empty) => {
+    const file = join(dir, 'server.yaml');
+    for (const key of ['bootstrap', 'join']) {
+      await writeFile(file, `${key}: ${empty}\n`);
+      await expect(resolve({ file })).rejects.toMatchObject({ code: 'USAGE' });
+    }
+  });
+
+  it('lets a joining node blank the bootstrap list', async () => {
+    const { nodeOptions } = await resolve({ env: { RKV_BOOTSTRAP: '' }, join: 'a:1' });
+    expect(nodeOptions).toMatchObject({ bootstrap: null, join: { addresses: ['a:1'] } });
+  });
+
+  it('keeps labels as typed', async () => {
+    const file = join(dir, 'server.yaml');
+    await writeFile(file, 'labels: {zone: 01, 007: 1.10}\n');
+    expect((await resolve({ file })).nodeOptions.labels).toEqual({ zone: '01', '007': '1.10' });
+  });
+
+  it.each([
+    ['shards: 1', 'data', 'etc/data'],
+    ['dataDir: store', 'store', 'etc/store'],
+    ['dataDir: 007', '7', 'etc/007'],
+    ['dataDir: ~/store', '~/store', 'home/store'],
+  ])('with %j, does not leave the store in %s behind', async (text, former, current) => {
+    const start = process.cwd();
+    process.chdir(dir);
+    vi.stubEnv('HOME', absolute('home')).stubEnv('USERPROFILE', absolute('home'));
+    try {
+      for (const folder of ['etc', 'home']) await mkdir(folder);
+      await writeFile('etc/server.yaml', text);
+      await initializeDataDir(3, 1, absolute(former));
+      const request = { file: 'etc/server.yaml', env: {} };
+      await expect(resolve(request)).rejects.toThrow(
+        `is ${absolute(current)}, but there is a store in ${absolute(former)}`,
+      );
+      await rename(former, current);
+      const moved = { nodeId: 3, dataDir: absolute(current) };
+      expect((await resolve(request)).nodeOptions.options).toMatchObject(moved);
+      process.chdir('etc');
+      const { nodeOptions } = await resolve({ ...request, file: 'server.yaml' });
+      expect(nodeOptions.options).toMatchObject(moved);
+    } finally {
+      process.chdir(start);
+      vi.unstubAllEnvs();
+    }
+  });
+
+  it('warns about variables that a node does not read', async () => {
+    const logged: string[] = [];
+    const { warn } = await resolve({ env: { RKV_COLOR: 'x', RKV_PASSWORD: 'x', RKV_HOME: 'x' } });
+    warn({ ...silentLogger, warn: (_: object, message: string) => void logged.push(message) });
+    expect(logged).toEqual([
+      'RKV_COLOR is not a setting of rkv, and has no effect',
+      "RKV_PASSWORD is for clients; a node's password needs --admin-password-file",
+    ]);
+  });
+
   it('warns about settings that have no effect', async () => {
     await initializeDataDir(1, 4);
     const logged: string[] = [];
@@ -116,6 +178,10 @@ describe('serve', () => {
     ],
     [{ join: 'a:1,b' }, "--join: invalid address 'b'"],
     [{ join: ',' }, '--join: at least one address is required'],
+    [{ bootstrap: '' }, '--bootstrap: the bootstrap list is empty'],
+    [{ bootstrap: ' , ' }, '--bootstrap: the bootstrap list is empty'],
+    [{ env: { RKV_BOOTSTRAP: '' } }, 'RKV_BOOTSTRAP: the bootstrap list is empty'],
+    [{ env: { RKV_JOIN: '' } }, 'RKV_JOIN: at least one address is required'],
     [{ bootstrap: '2=a:1,3=b:1' }, 'node 1 is not in the bootstrap list (2, 3)'],
     [{ bootstrap: '1=a:1,1=b:1' }, 'node 1 is listed twice'],
     [{ bootstrap: '1=a:1,2=a:1' }, 'a:1 is listed twice'],

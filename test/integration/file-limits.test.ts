@@ -1,0 +1,56 @@
+/** A wrong or hostile file is refused within a small heap. Reading it whole would abort the process. */
+import { truncate, writeFile } from 'node:fs/promises';
+import { beforeAll, expect, it } from 'vitest';
+import { MAX_TXN_ITEMS } from '../../src/api/limits.js';
+import { useSandbox } from './support.js';
+
+const sandbox = useSandbox('all');
+const env = { NODE_OPTIONS: '--max-old-space-size=160' };
+/** No command gets as far as connecting. */
+const NO_CLUSTER = ['--cluster', 'none'];
+
+beforeAll(async () => {
+  await writeFile(sandbox.path('huge'), '');
+  await truncate(sandbox.path('huge'), 700 * 1024 * 1024);
+  await writeFile(sandbox.path('brackets'), '['.repeat(8 * 1024 * 1024));
+});
+
+it.each([
+  [['cluster', 'up', '-f', 'huge'], '1048576 bytes for a configuration file'],
+  [['user', 'add', 'a', '--new-password-file', 'huge', ...NO_CLUSTER], 'for a password file'],
+  [['verify', 'huge'], 'for a line of a history'],
+  [['verify', 'brackets'], 'characters outside strings'],
+])('refuses %j', async (args, message) => {
+  const result = await sandbox.rkv(args, { env });
+  expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
+});
+
+const puts = (count: number) => ({
+  success: Array.from({ length: count }, (_, i) => ({
+    op: 'put',
+    key: `k${i}`,
+    value: 'v',
+    ttlMs: 5,
+  })),
+});
+const aliasBomb = (): string =>
+  Array.from(
+    { length: 20 },
+    (_, i) => `k${i}: &a${i} [${i ? `*a${i - 1}, `.repeat(9) : 'x'}]`,
+  ).join('\n');
+
+it.each<[string, () => string, string]>([
+  ['300,000 items', () => JSON.stringify(puts(300_000)), '500000 tokens'],
+  ['brackets', () => '['.repeat(8 * 1024 * 1024), '32 levels of nesting'],
+  ['a million errors', () => `"${'\\q'.repeat(1_000_000)}"`, 'Invalid escape sequence'],
+  ['aliases of aliases', aliasBomb, 'aliases expanded'],
+])('refuses a transaction with %s', async (_, input, message) => {
+  const result = await sandbox.rkv(['txn', ...NO_CLUSTER], { env, input: input() });
+  expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
+});
+
+it('reads the largest transaction as indented JSON', async () => {
+  const input = JSON.stringify(puts(MAX_TXN_ITEMS), null, 2);
+  const result = await sandbox.rkv(['txn', ...NO_CLUSTER], { env, input });
+  expect(result).toMatchObject({ code: 3, stderr: expect.stringContaining("'none'") });
+});
