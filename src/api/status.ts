@@ -209,6 +209,7 @@ export const FINDING_SEVERITY = {
   'archive-forked': 'warning',
   'upgrade-unfinished': 'warning',
   'version-held': 'warning',
+  'peers-unauthenticated': 'warning',
   'balancer-paused': 'warning',
   'unsafe-to-stop': 'warning',
   'node-cordoned': 'warning',

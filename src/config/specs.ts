@@ -272,6 +272,10 @@ export const OPTION_SPECS = {
     null,
     'Require a login. If the cluster has no users, create `admin` with the password in this file.',
   ),
+  peerSecretFile: path(
+    null,
+    'The secret that nodes without TLS prove to each other. A cluster with users and several nodes needs the same file on each.',
+  ),
   resetAdminPassword: flag(
     'At startup, give `admin` all rights and the password in adminPasswordFile.',
   ),

@@ -1,4 +1,4 @@
-/** The certificates and admin password of a local cluster, for its nodes and its clients. */
+/** The certificates, peer secret and admin password of a local cluster, for its nodes and its clients. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readPem } from '../api/tls.js';
@@ -40,22 +40,36 @@ const generatedFiles = (dir: string) => ({
   adminPasswordFile: join(dir, 'admin-password'),
 });
 
+const peerSecretFile = (home: string, name: string): string =>
+  join(clusterDir(home, name), 'peer-secret');
+
+const randomHex = (bytes: number): string =>
+  Buffer.from(crypto.getRandomValues(new Uint8Array(bytes))).toString('hex');
+
 /** The options of every node. Generated paths are not recorded, since the directory may move. */
 export const nodeOptions = (home: string, record: ClusterRecord): Partial<Options> => ({
-  ...(record.secure && generatedFiles(clusterDir(home, record.name))),
+  ...(record.secure
+    ? generatedFiles(clusterDir(home, record.name))
+    : { peerSecretFile: peerSecretFile(home, record.name) }),
   ...record.options,
 });
 
+/** Creates the files in `nodeOptions` that are missing, which an existing cluster's secret may be too. */
+export async function prepareCredentials(home: string, record: ClusterRecord): Promise<void> {
+  if (record.secure) return prepareSecureCluster(home, record.name);
+  const path = peerSecretFile(home, record.name);
+  if (!existsSync(path)) await replaceFile(path, `${randomHex(32)}\n`);
+}
+
 /** Creates the CA and the password if they are missing, and renews the nodes' certificate. */
-export async function prepareSecureCluster(home: string, name: string): Promise<void> {
+async function prepareSecureCluster(home: string, name: string): Promise<void> {
   const { createCa, issueCertificate } = await import('./certificates.js');
   const { tlsCaFile, adminPasswordFile } = generatedFiles(clusterDir(home, name));
   const dir = join(clusterDir(home, name), CERTS_DIR);
   if (!existsSync(tlsCaFile)) await createCa({ dir, days: CA_DAYS, force: true });
   await issueCertificate({ dir, kind: 'node', name: 'node', days: NODE_DAYS, force: true });
   if (existsSync(adminPasswordFile)) return;
-  const password = Buffer.from(crypto.getRandomValues(new Uint8Array(16))).toString('hex');
-  await replaceFile(adminPasswordFile, `${password}\n`);
+  await replaceFile(adminPasswordFile, `${randomHex(16)}\n`);
 }
 
 export function clientFiles(home: string, record: ClusterRecord): ClientFiles {

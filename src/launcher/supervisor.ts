@@ -33,7 +33,7 @@ import {
 } from './readiness.js';
 import { removeFiles, removeStaleReadyFiles, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, type NodeRecord, recordPath, writeRecord } from './record.js';
-import { nodeOptions, prepareSecureCluster, readClientFiles } from './security.js';
+import { nodeOptions, prepareCredentials, readClientFiles } from './security.js';
 import { PORT_WAIT_MS, SupervisedNode } from './supervised-node.js';
 import { buildClusterView, type ClusterView } from './view.js';
 
@@ -156,7 +156,7 @@ export class Supervisor {
       const { previous } = this.#plan;
       if (previous !== null) await cleanUpOrphans(previous);
       if (previous !== null && !previous.bootstrapped) await removeDataDirs(previous);
-      if (this.#record.secure) await prepareSecureCluster(this.#plan.home, this.#record.name);
+      await prepareCredentials(this.#plan.home, this.#record);
       this.#spawn = await loadSpawn();
       this.#controlServer = await startControlServer(
         (request) => this.#handleRequest(request),

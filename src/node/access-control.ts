@@ -3,6 +3,7 @@
 import type { ClusterContext } from '../cluster/context.js';
 import { NO_USERS } from '../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
+import { checkFirstUser } from '../cluster/metadata/peer-credentials.js';
 import type { LongCommands } from '../cluster/txn/long/long-commands.js';
 import { repeat } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
@@ -10,10 +11,15 @@ import type { Options } from '../config/options.js';
 import { readPasswordFile } from '../config/password-file.js';
 import { checkCommandRule, checkSearchRule } from '../redis/commands/table.js';
 import { AccessControl } from '../server/auth/access-control.js';
+import { META_GROUP, nodeId } from '../shard/ids.js';
 import type { NodeContext } from './context.js';
 import { toNodeError } from './errors.js';
+import type { PeerAuthPolicy } from './membership/peer-auth-policy.js';
 
 const RETRY_MS = 100;
+const POLL_MS = 1_000;
+/** The operator must restart other nodes first, and each try hashes the password. */
+const CONFLICT_RETRY_MS = 5_000;
 
 /** @throws {RkvError} `USAGE` if the file is unusable, or is needed and not configured. */
 export async function readAdminPassword(options: Options): Promise<string | null> {
@@ -23,9 +29,19 @@ export async function readAdminPassword(options: Options): Promise<string | null
 }
 
 export function startAccessControl(
-  { clock, logger, auditLogger, dataDir, failure, nodeOptions, adminPassword }: NodeContext,
+  {
+    clock,
+    logger,
+    auditLogger,
+    dataDir,
+    failure,
+    nodeOptions,
+    adminPassword,
+    environment,
+  }: NodeContext,
   cluster: ClusterContext,
   longCommands: LongCommands,
+  peerAuthPolicy: PeerAuthPolicy,
 ): { readonly auth: AccessControl; close(): Promise<void> } {
   const { meta, metaClient, raftStore } = cluster;
   const { resetAdminPassword } = nodeOptions.options;
@@ -33,11 +49,15 @@ export function startAccessControl(
     adminPassword !== null ||
     dataDir.identity.hasUsers === true ||
     meta.metadata.users !== undefined;
+  const { mayHaveMissedUsers } = peerAuthPolicy;
   let marked = Promise.resolve();
+  /** The result of the read that precedes every update. */
+  let latest = meta.metadata;
   const auth = new AccessControl({
     clock,
     logger: auditLogger,
     expectsUsers,
+    mayHaveMissedUsers,
     checkCommandRule: (rule) =>
       checkCommandRule(rule) ?? checkSearchRule(rule, meta.clusterVersion),
     onChanged() {
@@ -46,11 +66,18 @@ export function startAccessControl(
     },
     store: {
       async read(timeoutMs) {
-        const { users = NO_USERS } = await readLatestMetadata(cluster, timeoutMs);
+        latest = await readLatestMetadata(cluster, timeoutMs);
+        const { users } = latest;
+        if (users === undefined) peerAuthPolicy.onConfirmedOpen();
         await marked;
-        return users;
+        return users ?? NO_USERS;
       },
-      update: (update, timeoutMs) => metaClient.propose({ op: 'update-users', update }, timeoutMs),
+      async update(update, timeoutMs) {
+        // The metadata group checks this only from version 15. If one node has TLS, all do.
+        const needsCheck = update.ifVersion === 0 && environment.tls === undefined;
+        const rejection = needsCheck ? checkFirstUser(latest) : null;
+        return rejection ?? metaClient.propose({ op: 'update-users', update }, timeoutMs);
+      },
     },
   });
   const unwatch = meta.watch(({ users }) => {
@@ -68,19 +95,52 @@ export function startAccessControl(
       else await auth.users.bootstrapAdmin(adminPassword, resetAdminPassword);
       return null;
     } catch (error) {
+      if (error instanceof RkvError && error.code === 'CONFLICT') {
+        logger.error(
+          { error: error.message },
+          'cannot create the administrator, so serving no client',
+        );
+        return CONFLICT_RETRY_MS;
+      }
       cluster.errors.tolerate('cannot load the users yet', error);
       return RETRY_MS;
     }
   }
   if (resetAdminPassword)
     logger.warn({}, 'every start resets the admin password until resetAdminPassword is removed');
-  const loader = expectsUsers ? repeat(clock, loadUsers) : null;
+  const loader = expectsUsers || mayHaveMissedUsers ? repeat(clock, loadUsers) : null;
+  const poller = repeat(clock, pollUsersWithoutLeader(cluster, auth), POLL_MS);
   return {
     auth,
     async close() {
       loader?.stop();
+      poller.stop();
       unwatch();
       await Promise.all([marked, auth.close()]);
     },
+  };
+}
+
+/**
+ * A node that is cut off from the metadata leader may still reach a shard's leader, and would serve that
+ * shard with outdated users. So it asks its live peers in turn. Any copy holds only committed changes,
+ * and `load` ignores an older one.
+ */
+function pollUsersWithoutLeader(
+  { node: self, meta, peers, raftStore }: ClusterContext,
+  auth: AccessControl,
+): () => Promise<number> {
+  let turn = 0;
+  return async () => {
+    const { leaders, heartbeats } = raftStore;
+    const leader = leaders.get(META_GROUP);
+    if (leader === self || (leader !== null && heartbeats.isAlive(leader))) return POLL_MS;
+    const live = meta.metadata.nodes
+      .map(({ id }) => nodeId(id))
+      .filter((id) => id !== self && heartbeats.isAlive(id));
+    const peer = live[turn++ % live.length];
+    const metadata = peer === undefined ? undefined : await peers.metadata(peer, null, POLL_MS);
+    if (metadata?.users !== undefined) auth.load(metadata.users);
+    return POLL_MS;
   };
 }

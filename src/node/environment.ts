@@ -17,6 +17,7 @@ import { type Clock, systemClock } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import { type MemoryPlan, planMemory } from '../config/memory.js';
 import type { Options } from '../config/options.js';
+import { readPeerSecrets } from '../config/peer-secret-file.js';
 import type { StateMachine } from '../kv/state-machine.js';
 import type { monitorMemory } from '../memory/gc.js';
 import type { TraceEvent } from '../raft/types.js';
@@ -25,6 +26,7 @@ import { startRespServer } from '../redis/server.js';
 import type { RespServer, RespServerOptions } from '../redis/types.js';
 import { openGrpcTransport } from '../rpc/transport/grpc-transport.js';
 import type { GrpcTransportOptions } from '../rpc/transport/options.js';
+import type { PeerAuth } from '../rpc/transport/peer-auth.js';
 import { MAX_PENDING_HANDSHAKES } from '../rpc/transport/pending-handshakes.js';
 import { resolveAddresses, sendPreJoin } from '../rpc/transport/pre-join.js';
 import type { Transport } from '../rpc/transport/transport.js';
@@ -104,6 +106,9 @@ export interface Environment {
   readonly preJoin: PreJoinTransport;
   /** Secures every connection that the node accepts or dials. Absent without a certificate. */
   readonly tls?: Awaited<ReturnType<typeof openTls>>;
+  /** Authenticates peers by the shared secret. `startNode` sets it unless the node has a certificate. */
+  readonly peerAuth?: PeerAuth;
+  readPeerSecrets(path: string): Promise<readonly string[]>;
   startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer>;
   planMemory(options: Options): MemoryPlan;
   /** Absent unless the node has its process to itself. */
@@ -187,6 +192,7 @@ export const systemEnvironment: Environment = {
   openTransport: openGrpcTransport,
   checkPortsAvailable,
   preJoin: { resolve: resolveAddresses, call: sendPreJoin },
+  readPeerSecrets,
   startGrpcServer,
   startRespServer,
   loadHttpServer: async () => (await import('../server/http/server.js')).startHttpServer,

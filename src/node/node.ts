@@ -45,7 +45,7 @@ import { type Logger, silentLogger } from '../common/logging/logger.js';
 import { NodeMetrics } from '../common/metrics.js';
 import { LiveOptions } from '../config/live-options.js';
 import { OFF } from '../config/option-spec.js';
-import { immutableOptions, inheritStoredOptions } from '../config/options.js';
+import { immutableOptions, inheritStoredOptions, type Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../config/validate.js';
 import { ShardSearches } from '../kv/search/shard-searches.js';
@@ -53,6 +53,7 @@ import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
 import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
 import { RaftStore } from '../raftstore/raft-store.js';
 import { Diagnostics } from '../redis/admin/diagnostics.js';
+import { PeerAuth } from '../rpc/transport/peer-auth.js';
 import { RequestScheduler } from '../server/scheduler.js';
 import { SlowRequests } from '../server/slow-requests.js';
 import { WatchApi } from '../server/watch-api.js';
@@ -76,6 +77,7 @@ import { raftStoreLimits } from './limits.js';
 import { onRaftStoreFatal } from './membership/fence.js';
 import { Joiner } from './membership/joiner.js';
 import { startMetadataPoller } from './membership/metadata-watcher.js';
+import { PeerAuthPolicy } from './membership/peer-auth-policy.js';
 import { openPeerLink, type PeerLink } from './membership/peer-link.js';
 import { Registration } from './membership/registration.js';
 import { bootstrapCluster, resolveOrdinal } from './startup/bootstrap.js';
@@ -103,16 +105,34 @@ export async function startNode(
   logger: Logger = silentLogger,
   baseEnvironment: Environment = systemEnvironment,
 ): Promise<RunningNode> {
-  if (nodeOptions.options.tlsCertFile === null)
-    return boot(nodeOptions, logger, baseEnvironment, null);
-  const tls = await openTls(nodeOptions.options, baseEnvironment.clock, logger);
+  const { environment, close } = await loadCredentials(
+    nodeOptions.options,
+    baseEnvironment,
+    logger,
+  );
   try {
-    const node = await boot(nodeOptions, logger, { ...baseEnvironment, tls }, null);
-    return { ...node, stop: () => node.stop().finally(tls.close) };
+    const node = await boot(nodeOptions, logger, environment, null);
+    return { ...node, stop: () => node.stop().finally(close) };
   } catch (error) {
-    tls.close();
+    close();
     throw error;
   }
+}
+
+/** Adds the node's certificate, or else its peer secrets. Call `close` after the node has stopped. */
+async function loadCredentials(
+  options: Options,
+  base: Environment,
+  logger: Logger,
+): Promise<{ readonly environment: Environment; close(): void }> {
+  const { tlsCertFile, peerSecretFile } = options;
+  if (tlsCertFile !== null) {
+    const tls = await openTls(options, base.clock, logger);
+    return { environment: { ...base, tls }, close: tls.close };
+  }
+  const secrets = peerSecretFile === null ? [] : await base.readPeerSecrets(peerSecretFile);
+  const peerAuth = new PeerAuth(secrets, base.clock, logger);
+  return { environment: { ...base, peerAuth }, close: () => peerAuth.close() };
 }
 
 /** @param storeDamage - Set on the second attempt, after the first found the store damaged. */
@@ -200,6 +220,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const changeBuffer = new ChangeBuffer(memory);
   const hasSavedChanges = await loadChanges(context, local, changeBuffer);
   const isBootstrapping = !context.dataDir.identity.bootstrapped;
+  const peerAuthPolicy = new PeerAuthPolicy(context, meta);
+  await peerAuthPolicy.start();
   const link = await openPeerLink(context, local);
   const { transport } = link;
   closers.push(() => transport.close());
@@ -347,7 +369,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const delayMonitor = new DelayMonitor(context, raftStore, local, messenger);
   serveForwards(messenger, raftStore, clock, scheduler, routing.forward, memory);
   link.messenger = messenger;
-  link.onJoin = (request) => handleJoinRequest({ ...cluster, dataDir: context.dataDir }, request);
+  link.onJoin = (...args) => handleJoinRequest({ ...cluster, dataDir: context.dataDir }, ...args);
   closers.push(async () => {
     registration.stop();
     raftStore.stop();
@@ -355,7 +377,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   await raftStore.open(isBootstrapping);
   for (const [group, reason] of storage.state.corrupt) raftStore.quarantine.add(group, reason);
   const balancer = new Balancer(cluster);
-  const accessControl = startAccessControl(context, cluster, longCommands);
+  const accessControl = startAccessControl(context, cluster, longCommands, peerAuthPolicy);
   closers.push(accessControl.close);
   const { auth } = accessControl;
   const backup = new BackupService({

@@ -22,11 +22,14 @@ const KEPT_HEADERS = [':path', ':authority', 'content-type', 'grpc-timeout', 'au
 /** The default hard limit of gRPC's C implementation. */
 const MAX_HEADER_BYTES = 16 * 1024;
 
-/** Sees each new stream first. `dispatch` hands it to grpc-js, and does nothing once it is closed. */
+/**
+ * Sees each new stream first. `dispatch` hands it to grpc-js, and does nothing once it is closed.
+ * It can add metadata that a client cannot forge, since only `KEPT_HEADERS` are passed on.
+ */
 type StreamGate = (
   stream: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
-  dispatch: () => void,
+  dispatch: (metadata?: IncomingHttpHeaders) => void,
 ) => void;
 
 /** Returns a function that starts an HTTP/2 session with the given initial settings. */
@@ -46,8 +49,8 @@ export function createInjector(
       const value = headers[name];
       if (typeof value === 'string' && !/[^ -~]/.test(value)) kept[name] = value;
     }
-    gate(stream, headers, () => {
-      if (!stream.closed && !stream.destroyed) handle(stream, kept);
+    gate(stream, headers, (metadata) => {
+      if (!stream.closed && !stream.destroyed) handle(stream, Object.assign(kept, metadata));
     });
   });
   let newest: ServerHttp2Session;

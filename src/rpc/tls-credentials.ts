@@ -1,7 +1,7 @@
 /** The dialing side of TLS, for clients and peers. */
 import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { connect, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls';
+import { connect, type PeerCertificate, type SecureContext, TLSSocket } from 'node:tls';
 import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
 import { describeVerifyError, TLS_ERROR_PREFIX } from '../api/tls.js';
 import { splitAddress } from '../common/address.js';
@@ -14,6 +14,16 @@ export interface TlsDialOptions {
   /** Checks a certificate whose chain is valid. Returns why it is rejected, or null. */
   checkIdentity(certificate: PeerCertificate, host: string): string | null;
 }
+
+/**
+ * Secures an open connection without a certificate, and returns the socket to use.
+ *
+ * @param onRedial - Receives each further connection that it opens. Throws if the channel has closed.
+ */
+export type Dialer = (raw: Socket, onRedial: (socket: Socket) => void) => Promise<Socket>;
+
+/** How a channel secures its connections. */
+export type DialSecurity = TlsDialOptions | Dialer;
 
 /** What OpenSSL reports when it reads a plaintext reply as a TLS record. */
 const NOT_TLS_CODES = ['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG'];
@@ -63,10 +73,10 @@ export function startTls(raw: Duplex, dialedHost: string, tls: TlsDialOptions): 
  */
 class DialCredentials extends ChannelCredentials {
   readonly #address: string;
-  readonly #tls: TlsDialOptions | undefined;
+  readonly #tls: DialSecurity | undefined;
   readonly #onSocket: ((socket: Socket) => void) | undefined;
 
-  constructor(address: string, tls?: TlsDialOptions, onSocket?: (socket: Socket) => void) {
+  constructor(address: string, tls?: DialSecurity, onSocket?: (socket: Socket) => void) {
     super();
     this.#address = address;
     this.#tls = tls;
@@ -84,15 +94,25 @@ class DialCredentials extends ChannelCredentials {
   _createSecureConnector(): experimental.SecureConnector {
     let handshaking: Duplex | null = null;
     let destroyed = false;
+    const onDial = (raw: Socket): void => {
+      if (destroyed) {
+        raw.destroy();
+        throw new Error('the channel is closed');
+      }
+      this.#onSocket?.(raw);
+      handshaking = raw;
+    };
+    const secure = (raw: Socket): Socket | Promise<Socket> => {
+      if (this.#tls === undefined) return raw;
+      if (typeof this.#tls === 'function') return this.#tls(raw, onDial);
+      return startTls(raw, splitAddress(this.#address).host, this.#tls);
+    };
     return {
       connect: async (raw) => {
-        if (destroyed) throw new Error('the channel is closed');
-        this.#onSocket?.(raw);
-        if (this.#tls === undefined) return { socket: raw, secure: false };
-        handshaking = raw;
-        const socket = await startTls(raw, splitAddress(this.#address).host, this.#tls);
+        onDial(raw);
+        const socket = await secure(raw);
         handshaking = null;
-        return { socket, secure: true };
+        return { socket, secure: socket instanceof TLSSocket };
       },
       waitForReady: async () => undefined,
       getCallCredentials: () => CallCredentials.createEmpty(),
@@ -111,6 +131,6 @@ class DialCredentials extends ChannelCredentials {
  */
 export const channelCredentials = (
   address: string,
-  tls?: TlsDialOptions,
+  tls?: DialSecurity,
   onSocket?: (socket: Socket) => void,
 ): ChannelCredentials => new DialCredentials(address, tls, onSocket);

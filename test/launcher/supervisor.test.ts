@@ -132,7 +132,7 @@ describe('start', () => {
     expect(await home.nodePids()).toEqual([]);
     expect((await home.status()).state).toBe('failed');
     const left = (await readdir(home.clusterPath())).sort();
-    expect(left).toEqual(['cluster.json', 'node-1.log', 'node-2.log', 'node-3.log']);
+    expect(left).toEqual(['cluster.json', 'node-1.log', 'node-2.log', 'node-3.log', 'peer-secret']);
     misbehave({});
     await home.up({ nodes: 1 });
   });

@@ -45,6 +45,10 @@ export interface Identity {
   readonly recoveryPlan?: string | undefined;
   /** Keeps a restarted node from serving anonymous clients before it has replayed the users. */
   readonly hasUsers?: true;
+  /** Keeps a restarted node from trusting unauthenticated peers before it has the metadata. */
+  readonly requiresPeerAuth?: true;
+  /** The node has run with a certificate or a peer secret, so its cluster can get users while it is down. */
+  readonly hadPeerCredential?: true;
   /** Set once the cluster has permanently removed this node. */
   readonly removed?: true;
   /** The node must not start until `rkv recover apply` has given it new replica IDs. */

@@ -48,6 +48,7 @@ import {
   parseJoinRequest,
 } from './join-protocol.js';
 import { type MemberContext, membershipResponse, notReady, refuse } from './join-responses.js';
+import { hasUsers } from './peer-validator.js';
 import { handleRebuildRequest } from './rebuild-handler.js';
 
 /** For each step that needs other nodes: a proposal, a linearizable read, or collecting reports. */
@@ -59,16 +60,25 @@ const POLL_MS = 10;
  * Handles a pre-join RPC from a node that is not a peer yet.
  *
  * @param body - The request's JSON value, not yet validated.
+ * @param isUnauthenticated - The node proved neither a certificate nor the secret.
  * @returns The answer. An error becomes an answer of the kind `refused`.
  */
-export function handleJoinRequest(cluster: MemberContext, body: unknown): Promise<JoinResponse> {
-  return answer(cluster, body).catch((thrown: unknown) => {
+export function handleJoinRequest(
+  cluster: MemberContext,
+  body: unknown,
+  isUnauthenticated = false,
+): Promise<JoinResponse> {
+  return answer(cluster, body, isUnauthenticated).catch((thrown: unknown) => {
     cluster.errors.tolerate('a join request failed', thrown);
     return toRefusal(thrown);
   });
 }
 
-async function answer(cluster: MemberContext, body: unknown): Promise<JoinResponse> {
+async function answer(
+  cluster: MemberContext,
+  body: unknown,
+  isUnauthenticated: boolean,
+): Promise<JoinResponse> {
   const request = parseJoinRequest(body);
   if (request === null)
     return refuse(
@@ -82,6 +92,11 @@ async function answer(cluster: MemberContext, body: unknown): Promise<JoinRespon
   if ((request.clusterName ?? clusterName) !== clusterName)
     return notReady(`this is cluster '${clusterName}', not '${request.clusterName}'`);
   if (request.kind === 'disk') return checkDisk(cluster, request);
+  // Below version 15, plaintext gets this far. The answer would contain the password hashes.
+  if (isUnauthenticated && hasUsers(meta, cluster.dataDir)) {
+    const reason = 'the cluster has users, so start every node with the same --peer-secret-file';
+    return refuse('UNAUTHENTICATED', reason);
+  }
   const mismatch = findIdentityMismatch(cluster, request);
   if (mismatch !== null) return refuse('WRONG_IDENTITY', mismatch);
   if (request.rebuild === undefined) return admitNode(cluster, request);

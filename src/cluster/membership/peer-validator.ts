@@ -5,7 +5,7 @@
  * A node that was down during a join does not know the new member. If that member now leads the
  * metadata group, no other node can deliver the update. A peer with newer metadata is therefore
  * trusted about its own membership. An empty or copied directory cannot have newer metadata that
- * lists its disk.
+ * lists its disk. In a cluster with users, only an authenticated peer gets that trust.
  *
  * A boot is recorded only once it takes part in the cluster. This node may have accepted a stale copy
  * that another peer is about to expose, and a record of its boot would fence the current directory.
@@ -33,6 +33,10 @@ const SAVE_INTERVAL_MS = 1_000;
 /** By then, every reachable node has had time to refuse the boot. */
 const RECORD_IDLE_BOOT_AFTER_MS = 10_000;
 
+/** The identity file knows of the users while the metadata is still being replayed. */
+export const hasUsers = (meta: MetadataState, dataDir: DataDir): boolean =>
+  meta.metadata.users !== undefined || dataDir.identity.hasUsers === true;
+
 export class PeerValidator {
   /** The boot of each connected peer, so that a reported frame is never attributed to another. */
   readonly #connected = new Map<NodeId, PeerBoot & { frame: number }>();
@@ -57,7 +61,8 @@ export class PeerValidator {
     const { meta, dataDir, applied } = this.#deps;
     // Node IDs are never reused, so a removal holds even if the local metadata is stale.
     if (meta.metadata.removedNodes.includes(hello.node)) return 'removed-node';
-    const hasNewerMetadata = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
+    const isTrusted = !hello.isUnauthenticated || !hasUsers(meta, dataDir);
+    const hasNewerMetadata = isTrusted && hello.metadataAt > (applied() ?? Infinity);
     const rejection = hasNewerMetadata ? null : this.#checkAgainstMetadata(hello);
     if (rejection !== null) return rejection;
     const recorded = dataDir.peerBoot(hello.node);

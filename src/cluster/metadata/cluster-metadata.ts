@@ -27,6 +27,8 @@ export interface NodeRecord {
   readonly versions: { readonly min: number; readonly max: number };
   /** Free disk space is below the reserve, so other nodes are preferred for new replicas. */
   readonly nearlyFull?: true;
+  /** What the node can prove to its peers: `certificate`, or the IDs of its secrets. Absent if nothing. */
+  readonly peerCredentials?: readonly string[];
   readonly lifecycle: NodeLifecycle;
 }
 

@@ -5,6 +5,7 @@
 
 import { isAdministrator } from '../../api/acl-rules.js';
 import type { RestoreState } from '../../api/backup.js';
+import { PEER_AUTH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { UserRecord } from '../../api/users.js';
 import { unreachable } from '../../common/assert.js';
 import {
@@ -43,6 +44,7 @@ import {
   reportUnreachable,
   uncordonNode,
 } from './nodes.js';
+import { awaitsPeerCredentials, checkFirstUser } from './peer-credentials.js';
 import { reportShard, setPreferredLeader } from './shards.js';
 
 type SettingPairs = readonly (readonly [name: string, value: string | null])[];
@@ -263,6 +265,8 @@ function setRestore(
 
 function raiseVersion(metadata: ClusterMetadata, version: number): MetaResult {
   if (version <= metadata.clusterVersion) return metadata;
+  if (version >= PEER_AUTH_CLUSTER_VERSION && awaitsPeerCredentials(metadata))
+    return conflict(`cluster version ${version} needs nodes that can authenticate each other`);
   const behind = metadata.nodes.find((node) => node.versions.max < version);
   if (behind === undefined) return { ...metadata, clusterVersion: version };
   return conflict(
@@ -290,6 +294,10 @@ export function updateUsers(metadata: ClusterMetadata, update: UserUpdate): Meta
   const { requestId, ifVersion, put, remove } = update;
   if (users.lastRequestId === requestId) return metadata;
   if (users.version !== ifVersion) return reject('CONDITION_FALSE', 'the users have changed');
+  if (users.version === 0 && metadata.clusterVersion >= PEER_AUTH_CLUSTER_VERSION) {
+    const rejection = checkFirstUser(metadata);
+    if (rejection !== null) return rejection;
+  }
   const byName = new Map([...users.records, ...put].map((user) => [user.name, user]));
   for (const name of remove) byName.delete(name);
   const records = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -1,4 +1,5 @@
 /** Metadata commands that add, register and remove nodes. */
+import { PEER_AUTH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import {
   type ClusterMetadata,
   conflict,
@@ -13,6 +14,7 @@ import {
   reject,
   upsertById,
 } from './cluster-metadata.js';
+import { awaitsPeerCredentials } from './peer-credentials.js';
 import { ownsAllBuckets, shardsOnOrMovingTo } from './shards.js';
 
 const MAX_NODE_ID = 65_535;
@@ -41,9 +43,11 @@ export const commonVersion = ({ nodes, clusterVersion }: ClusterMetadata): numbe
  * Otherwise a stopped or lagging node could be restarted with a build that cannot read the new
  * entries.
  */
-export function nextVersion({ nodes, clusterVersion }: ClusterMetadata): number | null {
-  const ready = lowest(nodes.map(({ versions }) => versions.min));
-  return ready > clusterVersion ? ready : null;
+export function nextVersion(metadata: ClusterMetadata): number | null {
+  const recorded = lowest(metadata.nodes.map(({ versions }) => versions.min));
+  const allowed = awaitsPeerCredentials(metadata) ? PEER_AUTH_CLUSTER_VERSION - 1 : Infinity;
+  const ready = Math.min(recorded, allowed);
+  return ready > metadata.clusterVersion ? ready : null;
 }
 
 export function registerNode(metadata: ClusterMetadata, info: NodeInfo): MetaResult {

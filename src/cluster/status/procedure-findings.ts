@@ -3,7 +3,12 @@
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import { SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
 import type { Finding, NodeStatus } from '../../api/status.js';
+import { RELEASE } from '../../config/release.js';
 import { findNode, mayVote } from '../metadata/cluster-metadata.js';
+import {
+  awaitsPeerCredentials,
+  nodesWithoutSharedCredential,
+} from '../metadata/peer-credentials.js';
 import {
   aboutNodes,
   conditionsOf,
@@ -23,6 +28,7 @@ type ClusterFinding = Omit<Finding, 'nodes'>;
 
 export const procedureFindings = (observed: Observations): Finding[] => [
   ...unfinishedUpgrade(observed),
+  ...unauthenticatedPeers(observed),
   ...observed.status.nodes.flatMap((node) => unsafeToStop(node, observed)),
   ...observed.status.nodes.flatMap(cordonedNode),
   ...pinsOutsideZone(observed),
@@ -107,6 +113,19 @@ function unfinishedUpgrade(observed: Observations): Finding[] {
         'Once you no longer need to roll back, restart each without `--hold-cluster-version`.',
     }),
   ];
+}
+
+/** Leaves out nodes of older builds, which register no credential even if they have a certificate. */
+function unauthenticatedPeers({ metadata, status }: Observations): Finding[] {
+  if (!awaitsPeerCredentials(metadata)) return [];
+  const lacking = nodesWithoutSharedCredential(metadata).filter((node) => node.release === RELEASE);
+  const nodes = status.nodes.filter(({ id }) => lacking.some((node) => node.id === id));
+  return aboutNodes(nodes, {
+    kind: 'peers-unauthenticated',
+    summary: `${subject(nodes, 'has', 'have')} neither TLS nor a peer secret that all nodes share. Members do not authenticate each other, and the cluster stays at version ${status.cluster.version}.`,
+    remedy:
+      'Restart each with the same `--peer-secret-file` as the other nodes. If there is none yet, create it with `openssl rand -hex 32`. Remove a node that is gone for good with `rkv node remove`.',
+  });
 }
 
 /** A node that was safe to stop when it was cordoned may be needed again after another one fails. */

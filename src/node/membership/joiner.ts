@@ -23,12 +23,16 @@ import { sleep } from '../../common/clock.js';
 import { ERRORS, RkvError, toRkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { RELEASE } from '../../config/release.js';
+import { findPeerAuthError } from '../../rpc/transport/peer-auth.js';
 import { META_GROUP, nodeId } from '../../shard/ids.js';
 import type { Environment } from '../environment.js';
 import { JOIN_TIMEOUT_MS, type NodeOptions } from '../types.js';
+import { identityRequiresAuth } from './peer-auth-policy.js';
 
 const CALL_TIMEOUT_MS = 3_000;
 const BACKOFF = new Backoff(100, 3_000);
+/** A few seconds of retries, since a restarted member refuses plaintext until it has caught up. */
+const MAX_AUTH_REFUSALS = 6;
 /** The check only guards against misconfiguration, so it must not delay startup for long. */
 const CLUSTER_CHECK_TIMEOUT_MS = 1_000;
 
@@ -50,7 +54,7 @@ export class Joiner {
     const id = join?.nodeId ?? null;
     await this.#environment.checkPortsAvailable?.(options);
     const request = { id, clusterId: options.clusterId, fresh: true };
-    const membership = await this.#join([], diskId, request);
+    const membership = await this.#join(null, diskId, request);
     const { clusterId, node, immutableOptions, metadata } = membership;
     const seeds = metadata.nodes.flatMap(({ id, addresses }) =>
       id === node || addresses.peer === null ? [] : [addresses.peer],
@@ -86,7 +90,7 @@ export class Joiner {
   ): Promise<Membership> {
     const { diskId, nodeId: id, clusterId } = identity;
     const request = { id, clusterId, fresh: false, ...rebuild };
-    this.#membership ??= await this.#join(this.knownPeers(identity), diskId, request);
+    this.#membership ??= await this.#join(identity, diskId, request);
     return this.#membership;
   }
 
@@ -102,11 +106,12 @@ export class Joiner {
    *
    * @throws {RkvError} `WRONG_IDENTITY` if every seed that responds is in a different cluster.
    */
-  async verifyCluster({ clusterId }: Identity): Promise<void> {
+  async verifyCluster(identity: Identity): Promise<void> {
+    const { clusterId } = identity;
     const { join, ordinal } = this.#nodeOptions;
     if (join === null || ordinal !== undefined) return;
     const deadline = this.#environment.clock.monotonic() + CLUSTER_CHECK_TIMEOUT_MS;
-    const calls = this.#callSeeds(join.addresses, { kind: 'cluster' }, deadline);
+    const calls = this.#callSeeds(join.addresses, { kind: 'cluster' }, deadline, identity);
     let mismatch: string | null = null;
     for await (const { endpoint, response } of calls) {
       if (typeof response === 'string' || response.kind !== 'cluster') continue;
@@ -136,7 +141,7 @@ export class Joiner {
     const request = { kind: 'disk', clusterName: options.clusterName, ordinal, disk } as const;
     const deadline = this.#environment.clock.monotonic() + CALL_TIMEOUT_MS;
     const answers = [...new Set(join?.addresses)].map(async (address) => {
-      for await (const { response } of this.#callSeeds([address], request, deadline)) {
+      for await (const { response } of this.#callSeeds([address], request, deadline, stored)) {
         if (typeof response !== 'string' && response.kind === 'disk') return response.status;
       }
       throw new RkvError('UNREACHABLE', `${address} did not answer`);
@@ -147,10 +152,10 @@ export class Joiner {
   /**
    * Tries every seed, with backoff, until one admits the node.
    *
-   * @throws {RkvError} The cluster's non-retryable rejection, or `NOT_READY` on timeout.
+   * @throws {RkvError} The cluster's non-retryable rejection, `UNAUTHENTICATED`, or `NOT_READY` on timeout.
    */
   async #join(
-    knownPeers: readonly string[],
+    identity: Identity | null,
     diskId: string,
     fields: Pick<MemberRequest, 'id' | 'clusterId' | 'fresh' | 'rebuild' | 'hardStates'>,
   ): Promise<Membership> {
@@ -164,13 +169,19 @@ export class Joiner {
       immutableOptions: join?.immutableOptions ?? {},
       node: { diskId, labels, release: RELEASE, versions: SUPPORTED_VERSIONS },
     };
-    const seeds = [...(join?.addresses ?? []), ...knownPeers];
+    const seeds = [...(join?.addresses ?? []), ...(identity ? this.knownPeers(identity) : [])];
     const timeoutMs = join?.timeoutMs ?? JOIN_TIMEOUT_MS;
     const deadline = clock.monotonic() + timeoutMs;
+    let refusals = 0;
     for (let failures = 0; ; failures++) {
       const reasons: string[] = [];
       let unapproved: Membership | null = null;
-      for await (const { endpoint, response } of this.#callSeeds(seeds, request, deadline)) {
+      for await (const { endpoint, response } of this.#callSeeds(
+        seeds,
+        request,
+        deadline,
+        identity,
+      )) {
         if (typeof response === 'string') reasons.push(response);
         else if (response.kind === 'member') {
           if (response.member.rebuildBlocker === undefined) return response.member;
@@ -183,6 +194,13 @@ export class Joiner {
         }
       }
       if (unapproved !== null) return unapproved;
+      const isRefused = reasons.length > 0 && reasons.every((text) => findPeerAuthError(text));
+      refusals = isRefused ? refusals + 1 : 0;
+      if (refusals === MAX_AUTH_REFUSALS) {
+        throw new RkvError('UNAUTHENTICATED', `could not join a cluster: ${reasons.join('; ')}`, {
+          hint: 'start every node, the running ones first, with the same --peer-secret-file',
+        });
+      }
       const pause = BACKOFF.equalJitterMs(failures, { below: random });
       if (clock.monotonic() + pause >= deadline) {
         const message = `could not join a cluster within ${timeoutMs} ms: ${reasons.join('; ')}`;
@@ -200,8 +218,11 @@ export class Joiner {
     seeds: readonly string[],
     request: JoinRequest,
     deadline: number,
+    identity: Identity | null,
   ): AsyncGenerator<{ readonly endpoint: string; readonly response: JoinResponse | string }> {
-    const { preJoin, clock, tls } = this.#environment;
+    const { preJoin, clock, tls, peerAuth } = this.#environment;
+    const security =
+      tls?.certificates ?? peerAuth?.dialer(identityRequiresAuth(identity, this.#environment));
     const remainingMs = (): number => Math.min(CALL_TIMEOUT_MS, deadline - clock.monotonic());
     for (const address of new Set(seeds)) {
       if (remainingMs() <= 0) return;
@@ -209,12 +230,10 @@ export class Joiner {
       if (endpoints.length === 0) yield { endpoint: address, response: `${address}: no such host` };
       for (const endpoint of endpoints) {
         if (remainingMs() <= 0) return;
-        const response = await preJoin
-          .call(endpoint, request, remainingMs(), tls?.certificates)
-          .then(
-            (body) => parseJoinResponse(body) ?? `${endpoint} does not use the rkv join protocol`,
-            (thrown: unknown) => toRkvError(thrown).message,
-          );
+        const response = await preJoin.call(endpoint, request, remainingMs(), security).then(
+          (body) => parseJoinResponse(body) ?? `${endpoint} does not use the rkv join protocol`,
+          (thrown: unknown) => toRkvError(thrown).message,
+        );
         yield { endpoint, response };
       }
     }

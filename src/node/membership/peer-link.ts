@@ -27,7 +27,7 @@ export interface PeerLink {
   onPeerDisconnected?: (peer: NodeId) => void;
   /** Serves peer RPCs. Like join requests, they are ignored until their handler is set. */
   messenger?: Messenger;
-  onJoin?: (request: unknown) => Promise<unknown>;
+  onJoin?: (request: unknown, isUnauthenticated?: boolean) => Promise<unknown>;
 }
 
 /** A restarted node holds Raft messages for half an election timeout, in this many steps. */
@@ -135,7 +135,7 @@ export async function openPeerLink(
       else void fenceNode(context, { reason: `node ${peer} has seen a later state of its disk` });
     },
   };
-  const { tls } = environment;
+  const { tls, peerAuth } = environment;
   const transport = await environment.openTransport({
     self,
     listen: options.listenPeer,
@@ -157,9 +157,10 @@ export async function openPeerLink(
       },
     },
     ...(tls && { tls: tls.certificates, terminateTls: tls.peers.terminator('grpc') }),
+    ...(peerAuth && { tls: peerAuth.dialer(), terminateTls: peerAuth.terminator }),
     checkPeer: validator.check,
     handler,
-    onPreJoin: (request) => link.onJoin?.(request) ?? null,
+    onPreJoin: (...args) => link.onJoin?.(...args) ?? null,
     limits: context.liveOptions.derive(transportLimits),
     clock,
     random: createPrng(environment.random(0xffff_ffff)),

@@ -26,6 +26,7 @@ import type { Descriptor } from '../../shard/descriptor.js';
 import { META_GROUP, nodeId } from '../../shard/ids.js';
 import type { NodeContext } from '../context.js';
 import { MetadataWatcher } from './metadata-watcher.js';
+import { peerCredentials } from './peer-auth-policy.js';
 
 const INTERVAL_MS = 1_000;
 const PROPOSE_TIMEOUT_MS = 2_000;
@@ -75,7 +76,8 @@ export class Registration {
   }
 
   #nodeInfo(): NodeInfo {
-    const { self, dataDir, nodeOptions, addresses } = this.#context;
+    const { self, dataDir, nodeOptions, addresses, environment } = this.#context;
+    const credentials = peerCredentials(environment);
     const min = this.#persistedVersion;
     return {
       id: self,
@@ -85,6 +87,7 @@ export class Registration {
       release: RELEASE,
       versions: { min, max: nodeOptions.options.holdClusterVersion ? min : SUPPORTED_VERSIONS.max },
       ...(this.#cluster.raftStore.health.diskSpaceLow ? { nearlyFull: true } : {}),
+      ...(credentials.length > 0 ? { peerCredentials: credentials } : {}),
     };
   }
 

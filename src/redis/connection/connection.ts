@@ -26,7 +26,7 @@ import { type Protocol, ReplyWriter } from '../codec/reply-writer.js';
 import { RequestParser } from '../codec/request-parser.js';
 import { Pipeline } from '../pipeline/pipeline.js';
 import { type RespContext, resolveCommand } from '../registry.js';
-import { writeReply } from '../results.js';
+import { errorText, writeReply } from '../results.js';
 import type { RespLimits } from '../types.js';
 import { ConnectionBacklog } from './backlog.js';
 import { Client, type ClientControl, type ClientSocket, type Mode } from './client.js';
@@ -153,6 +153,8 @@ export class Connection implements ClientControl {
   #isDestroyed = false;
   /** No more input is run and no output is flushed: the connection is released or being evicted. */
   #isStopped = false;
+  /** Set while commands wait for the node to learn whether there are users. Cancels that wait. */
+  #cancelUsersWait: (() => void) | null = null;
   /** Null once the connection has been released. */
   #onReleased: (() => void) | null;
 
@@ -172,6 +174,22 @@ export class Connection implements ClientControl {
     this.#limits = context.limits;
     this.slot = new ClientSlot(context.pool, this.client.address, (reason) => this.#evict(reason));
     this.setCaller(context.auth.anonymous());
+    if (context.auth.isUndecided)
+      this.#cancelUsersWait = context.auth.whenDecided(() => this.#endUsersWait());
+  }
+
+  /** If the node still cannot tell, the client gets the reason and must reconnect. */
+  #endUsersWait(): void {
+    const { auth } = this.#context;
+    const caller = auth.anonymous();
+    const refusal = auth.isUndecided ? caller.check([]) : null;
+    this.#cancelUsersWait = null;
+    if (refusal === null) this.setCaller(caller);
+    else {
+      this.endWhenSent();
+      this.#pipeline.replyError(errorText(refusal));
+    }
+    this.#pump();
   }
 
   get unreadBytes(): number {
@@ -421,6 +439,7 @@ export class Connection implements ClientControl {
     this.#closeGates();
     this.#parser.close();
     this.#loginTimer?.cancel();
+    this.#cancelUsersWait?.();
     this.#unwatchCaller?.();
     this.#stopReadingAhead();
     this.#pipeline.close();
@@ -540,6 +559,7 @@ export class Connection implements ClientControl {
   }
 
   get #mayStartCommand(): boolean {
+    if (this.#cancelUsersWait !== null) return false;
     if (this.#draining || this.#isParsingDeferred || this.#largeRequest !== null) return false;
     const { inFlight, inFlightBytes } = this.#pipeline.replies;
     const { unsentBytes } = this;

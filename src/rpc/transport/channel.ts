@@ -10,6 +10,7 @@ import {
   type handleBidiStreamingCall,
   type handleServerStreamingCall,
   type handleUnaryCall,
+  type Metadata,
   Server,
   type ServiceDefinition,
   status,
@@ -20,7 +21,7 @@ import { joinCodec } from '../codec/peer-codec.js';
 import { passThrough } from '../codec/wire.js';
 import { createInjector } from '../grpc-injector.js';
 import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';
-import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
+import { channelCredentials, type DialSecurity } from '../tls-credentials.js';
 import type { GrpcTransportOptions, TransportLimits } from './options.js';
 import { destroyOnStall, progressIntervalMs } from './stall-detector.js';
 
@@ -37,6 +38,9 @@ const PATHS = {
 
 /** The pre-join RPC, which needs no handshake (see pre-join.ts). */
 export const JOIN_PATH = '/rkv.peer.Peer/Join';
+
+/** Marks the calls of TLS connections. A peer port completes that handshake only with a node certificate or the secret. */
+const AUTHENTICATED = 'rkv-authenticated';
 
 /** The dialing side sends only small messages, and may not be authenticated yet. */
 const MAX_CLIENT_MESSAGE_BYTES = 64 * 1024;
@@ -75,7 +79,9 @@ export async function bindPeerServer(
   onSocket: (socket: Socket) => void = () => undefined,
   terminateTls = plaintext,
 ): Promise<Listener> {
-  const inject = createInjector(server);
+  const inject = createInjector(server, (stream, _headers, dispatch) =>
+    dispatch(stream.session?.encrypted ? { [AUTHENTICATED]: 'true' } : {}),
+  );
   try {
     return await listen(
       address,
@@ -102,7 +108,7 @@ const clientOptions = (limits: TransportLimits): ChannelOptions => ({
 export function createPeerClient(
   address: string,
   limits: TransportLimits,
-  tls?: TlsDialOptions,
+  tls?: DialSecurity,
 ): Client {
   return new Client(grpcTarget(address), channelCredentials(address, tls), {
     ...clientOptions(limits),
@@ -164,12 +170,15 @@ const SERVICE: ServiceDefinition = {
 interface PeerHandlers extends Record<StreamName, handleServerStreamingCall<Buffer, Buffer>> {
   readonly snapshot: handleBidiStreamingCall<Buffer, Buffer>;
   /** Handles a pre-join RPC. Returns null if this node is not ready. */
-  readonly join?: (body: unknown) => Promise<unknown> | null;
+  readonly join?: (body: unknown, isUnauthenticated: boolean) => Promise<unknown> | null;
 }
 
+export const isUnauthenticated = ({ metadata }: { readonly metadata: Metadata }): boolean =>
+  metadata.get(AUTHENTICATED).length === 0;
+
 export function addPeerService(server: Server, handlers: PeerHandlers): void {
-  const join: handleUnaryCall<JoinMessage, unknown> = ({ request }, callback) => {
-    const response = handlers.join?.(request.body) ?? null;
+  const join: handleUnaryCall<JoinMessage, unknown> = (call, callback) => {
+    const response = handlers.join?.(call.request.body, isUnauthenticated(call)) ?? null;
     const fail = (code: status): void =>
       callback({ code, details: 'the join request could not be handled' });
     if (response === null) fail(status.FAILED_PRECONDITION);

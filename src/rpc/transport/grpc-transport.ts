@@ -21,7 +21,13 @@ import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import type { NodeId } from '../../shard/ids.js';
 import { decodeHello, encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import { WireError } from '../codec/wire.js';
-import { addPeerService, bindPeerServer, createPeerServer, type StreamName } from './channel.js';
+import {
+  addPeerService,
+  bindPeerServer,
+  createPeerServer,
+  isUnauthenticated,
+  type StreamName,
+} from './channel.js';
 import { Handshaker } from './handshake.js';
 import type { GrpcTransportOptions } from './options.js';
 import { Peer, type PeerContext } from './peer.js';
@@ -66,7 +72,7 @@ class GrpcTransport implements Transport, PeerContext {
       append: (call: InboundCall) => this.#serve('append', call),
       call: (call: InboundCall) => this.#serve('call', call),
       snapshot: (call: SnapshotCall) => this.#offers.serve(call),
-      join: (request) => (this.#closed ? null : (options.onPreJoin?.(request) ?? null)),
+      join: (...args) => (this.#closed ? null : (options.onPreJoin?.(...args) ?? null)),
     });
   }
 
@@ -235,7 +241,7 @@ class GrpcTransport implements Transport, PeerContext {
       this.#refuse(call, null, error.message);
       return;
     }
-    const reason = this.handshaker.check(hello);
+    const reason = this.handshaker.check(hello, isUnauthenticated(call));
     if (reason !== null || this.#closed) this.#refuse(call, hello, reason ?? 'closing');
     else {
       this.#pendingHandshakes.complete(call.getPeer());

@@ -35,12 +35,14 @@ export class Handshaker {
   }
 
   /** Returns the reason to refuse a peer's hello, or null. */
-  check(hello: HelloFrame): RefusalReason | null {
+  check(hello: HelloFrame, isUnauthenticated = false): RefusalReason | null {
     const { self, identity } = this.#context;
     if (hello.clusterId !== identity.clusterId) return 'wrong-cluster';
     if (hello.to !== self || hello.node === self) return 'wrong-node';
     if (commonVersion(identity.versions, hello.versions) === null) return 'no-common-version';
     const { to: _to, dialAttempt: _dialAttempt, ...peerHello } = hello;
-    return this.#context.checkPeer(peerHello);
+    return this.#context.checkPeer(
+      isUnauthenticated ? { ...peerHello, isUnauthenticated } : peerHello,
+    );
   }
 }

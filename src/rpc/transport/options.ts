@@ -5,7 +5,7 @@ import type { TlsTerminator } from '../../common/listener.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { Prng } from '../../common/prng.js';
 import type { NodeId } from '../../shard/ids.js';
-import type { TlsDialOptions } from '../tls-credentials.js';
+import type { DialSecurity } from '../tls-credentials.js';
 import type { Identity, PeerHello, RefusalReason, TransportHandler } from './transport.js';
 
 export interface GrpcTransportOptions {
@@ -17,13 +17,13 @@ export interface GrpcTransportOptions {
   /** Absent for a plaintext port. */
   readonly terminateTls?: TlsTerminator;
   /** Absent if peers are dialed in plaintext. */
-  readonly tls?: TlsDialOptions;
+  readonly tls?: DialSecurity;
   readonly identity: Identity;
   /** Checks a peer's membership, disk and boot history. Returns null to accept it. */
   readonly checkPeer: (hello: PeerHello) => RefusalReason | null;
   readonly handler: TransportHandler;
   /** Handles an unvalidated pre-join request. Returns null if the node is not ready. */
-  readonly onPreJoin?: (request: unknown) => Promise<unknown> | null;
+  readonly onPreJoin?: (request: unknown, isUnauthenticated?: boolean) => Promise<unknown> | null;
   readonly limits: TransportLimits;
   readonly clock: Clock;
   readonly random: Prng;

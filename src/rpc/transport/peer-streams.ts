@@ -30,6 +30,7 @@ import {
   type StreamName,
 } from './channel.js';
 import type { GrpcTransportOptions, TransportLimits } from './options.js';
+import { findPeerAuthError } from './peer-auth.js';
 import type { PeerQueues } from './peer-queues.js';
 import type { PeerProcess } from './transport.js';
 
@@ -149,8 +150,8 @@ export class DialAttempt {
       else this.#handleWelcome(stream, received.welcome);
     });
     stream.on('error', ({ message }) => {
-      const tlsError = findTlsError(message);
-      this.#fail(tlsError ?? message, tlsError !== null);
+      const refusal = findTlsError(message) ?? findPeerAuthError(message);
+      this.#fail(refusal ?? message, refusal !== null);
     });
     stream.on('end', () => this.#fail('the peer ended the stream'));
     // A paused stream never emits 'end'.

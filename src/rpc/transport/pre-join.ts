@@ -7,19 +7,20 @@ import { RkvError } from '../../common/errors.js';
 import { type HostResolver, hostResolver } from '../../common/host-resolver.js';
 import { joinCodec } from '../codec/peer-codec.js';
 import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';
-import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
+import { channelCredentials, type DialSecurity } from '../tls-credentials.js';
 import { decodeJoin, JOIN_PATH } from './channel.js';
+import { findPeerAuthError } from './peer-auth.js';
 
 /**
  * Sends a pre-join request on a new connection and returns the unvalidated response.
  *
- * @throws {RkvError} `UNREACHABLE`, `TLS_FAILED`, `TIMEOUT`, or `NOT_READY` if the node is starting.
+ * @throws {RkvError} `UNREACHABLE`, `TLS_FAILED`, `UNAUTHENTICATED`, `TIMEOUT`, or `NOT_READY` if the node is starting.
  */
 export function sendPreJoin(
   address: string,
   request: unknown,
   timeoutMs: number,
-  tls?: TlsDialOptions,
+  tls?: DialSecurity,
 ): Promise<unknown> {
   const client = new Client(
     grpcTarget(address),
@@ -45,6 +46,8 @@ export function sendPreJoin(
 function toRkvError(error: ServiceError, address: string): RkvError {
   const tlsError = findTlsError(error.details);
   if (tlsError !== null) return new RkvError('TLS_FAILED', `${address}: ${tlsError}`);
+  const authError = findPeerAuthError(error.details);
+  if (authError !== null) return new RkvError('UNAUTHENTICATED', `${address}: ${authError}`);
   switch (error.code) {
     case status.FAILED_PRECONDITION:
       return new RkvError('NOT_READY', `${address} is starting`);

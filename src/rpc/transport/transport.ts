@@ -72,6 +72,8 @@ export interface PeerHello extends Identity {
   readonly node: NodeId;
   /** The peer's advertised `host:port`. */
   readonly advertise: string;
+  /** The peer dialed this node, and proved neither a certificate nor the secret. */
+  readonly isUnauthenticated?: boolean;
 }
 
 export type RefusalReason =

@@ -17,7 +17,7 @@ import { auditTarget, commandTarget } from './audit-target.js';
 import { Caller } from './caller.js';
 import { LoginQueue } from './login-queue.js';
 import { DUMMY_HASH, PasswordHasher, tooManyLogins } from './passwords.js';
-import { ADMIN_COMMANDS, adminCommandsIn } from './rules.js';
+import { ADMIN_COMMANDS, adminCommandsIn, INSPECTION_CALLS } from './rules.js';
 import { IMPLICIT_USER, UserService, type UserStore } from './user-service.js';
 
 export interface Credentials {
@@ -44,6 +44,8 @@ interface AccessControlDeps {
   readonly checkCommandRule: CommandRuleCheck;
   /** Whether the cluster has or will have users, even if the local metadata shows none yet. */
   readonly expectsUsers: boolean;
+  /** Whether the first user may have been created while this node was down. */
+  readonly mayHaveMissedUsers?: boolean;
   /** Called for each new version of the users, after the revocations. */
   readonly onChanged?: () => void;
 }
@@ -70,6 +72,8 @@ const REPEAT_DELAY = { stepMs: 10, maxMs: 1500 };
 const MAX_CACHED_PASSWORDS = 10_000;
 /** Without a quorum, a login continues with the local copy of the users after this time. */
 const REFRESH_TIMEOUT_MS = 500;
+/** How long a client waits for a restarted node to learn whether there are users. An election fits. */
+const CATCH_UP_WAIT_MS = 5000;
 
 const rejectedCaller = (error: RkvError): Caller => new Caller(DEFAULT_USER, NO_GRANTS, error);
 
@@ -81,6 +85,12 @@ const WRONG_PASSWORD = rejectedCaller(
 );
 const NOT_LOADED = rejectedCaller(
   new RkvError('NOT_READY', 'this node has not loaded the users yet'),
+);
+const NOT_CAUGHT_UP = rejectedCaller(
+  new RkvError(
+    'NOT_READY',
+    'this node has restarted, and needs a quorum to learn whether the cluster has users',
+  ),
 );
 
 export class AccessControl {
@@ -109,13 +119,18 @@ export class AccessControl {
   readonly #queue = new LoginQueue();
   /** Running password checks, by digest. */
   readonly #pending = new Map<string, Promise<Caller>>();
+  /** Resumes the clients in `whenDecided`. */
+  readonly #waiting = new Set<() => void>();
+  /** Makes the calls in `INSPECTION_CALLS` while `isUndecided`, and is suspended until that ends. */
+  readonly #inspector = new Caller(DEFAULT_USER, IMPLICIT_USER);
 
   constructor(deps: AccessControlDeps) {
     this.#deps = deps;
     this.#warnings = new RateLimitedLog(deps.clock, {
       warn: (fields, message) => deps.logger.warn({ audit: true, ...fields }, message),
     });
-    this.#isConfirmed = !deps.expectsUsers;
+    this.#isConfirmed = !deps.expectsUsers && !deps.mayHaveMissedUsers;
+    this.#inspector.suspension = NOT_CAUGHT_UP.check([]);
     if (!deps.expectsUsers) this.#records.set(DEFAULT_USER, IMPLICIT_USER);
     this.users = new UserService({
       hasher: this.#hasher,
@@ -129,6 +144,30 @@ export class AccessControl {
   /** False while the cluster has no users, which gives every client all permissions. */
   get isEnabled(): boolean {
     return this.#deps.expectsUsers || this.#version > 0;
+  }
+
+  /** True from a restart until the node knows whether the cluster has users. It must serve no data meanwhile. */
+  get isUndecided(): boolean {
+    return !this.#isConfirmed && !this.isEnabled;
+  }
+
+  /** Calls `resume` once `isUndecided` turns false, or after a few seconds. Returns a function that cancels that. */
+  whenDecided(resume: () => void): () => void {
+    const cancel = (): void => {
+      timer.cancel();
+      this.#waiting.delete(finish);
+    };
+    const finish = (): void => {
+      cancel();
+      resume();
+    };
+    const timer = this.#deps.clock.after(CATCH_UP_WAIT_MS, finish);
+    this.#waiting.add(finish);
+    return cancel;
+  }
+
+  #resumeWaiting(): void {
+    for (const finish of [...this.#waiting]) finish();
   }
 
   get isReady(): boolean {
@@ -150,11 +189,13 @@ export class AccessControl {
       this.#callers.delete(name);
       for (const caller of callers.values()) caller.revoke(this.renew(caller));
     }
+    this.#inspector.revoke();
     this.#deps.onChanged?.();
   }
 
   /** The caller of a client without credentials. */
   anonymous(): Caller {
+    if (this.isUndecided) return NOT_CAUGHT_UP;
     return this.#callerFor({ user: DEFAULT_USER, hash: '' }) ?? NOT_LOGGED_IN;
   }
 
@@ -167,6 +208,8 @@ export class AccessControl {
   /**
    * Like `login`, for an `Authorization` header. The header is ignored while there are no users, so
    * that clients can be given credentials before access control is turned on.
+   *
+   * @param call - The name of the route or RPC.
    */
   authenticate(
     header: unknown,
@@ -174,7 +217,15 @@ export class AccessControl {
     requester: Requester,
     cache: LoginCache,
     done: (caller: Caller) => void,
+    call = '',
   ): void {
+    if (this.isUndecided) {
+      if (INSPECTION_CALLS.has(call)) return void done(this.#inspector);
+      return void this.whenDecided(() => {
+        if (this.isUndecided) done(NOT_CAUGHT_UP);
+        else this.authenticate(header, address, requester, cache, done);
+      });
+    }
     const { login } = cache;
     if (login?.caller.isAuthenticated && login.header === header) return void done(login.caller);
     // Behind a proxy, a guesser may share this connection, and must not test guesses against the cache.
@@ -275,6 +326,7 @@ export class AccessControl {
   }
 
   async close(): Promise<void> {
+    this.#resumeWaiting();
     this.#queue.clear();
     this.#hasher.close();
     await Promise.all(this.#pending.values());
@@ -285,6 +337,8 @@ export class AccessControl {
     const table = await this.#deps.store.read(timeoutMs);
     this.load(table);
     this.#isConfirmed = true;
+    this.#inspector.suspension = null;
+    this.#resumeWaiting();
     return table;
   }
 

@@ -83,6 +83,8 @@ export class Caller implements Authority {
   /** The outcomes of checking large requests, which are checked again just before they run. */
   readonly #verdicts = new WeakMap<Request, RkvError | null>();
   #rejection: RkvError | null;
+  /** While set, every access fails with this error, although the caller counts as logged in. */
+  suspension: RkvError | null = null;
   /** The next version of the user, if that has the same permissions. */
   #successor: Caller | null = null;
 
@@ -98,12 +100,13 @@ export class Caller implements Authority {
   }
 
   get isUnrestricted(): boolean {
-    return this.#rejection === null && this.#permissions.isUnrestricted;
+    return this.#rejection === null && this.suspension === null && this.#permissions.isUnrestricted;
   }
 
   /** Returns `UNAUTHENTICATED`, `NOT_ALLOWED` or `NOT_READY`, or null if all accesses are allowed. */
   check(accesses: readonly Access[]): RkvError | null {
-    return this.#rejection ?? this.#toError(this.#permissions.findDenied(accesses));
+    const suspension = accesses.length > 0 ? this.suspension : null;
+    return this.#rejection ?? suspension ?? this.#toError(this.#permissions.findDenied(accesses));
   }
 
   #toError(denial: Denial | null): PermissionError | null {
@@ -121,6 +124,7 @@ export class Caller implements Authority {
   /** Like `checkRequest`, for a request that may be large. */
   *checkRequestInSteps(request: Request): Steps<RkvError | null> {
     if (this.#rejection !== null || this.isUnrestricted) return this.#rejection;
+    if (this.suspension !== null) return this.suspension;
     const isLarge = request.argumentCount > ITEMS_PER_STEP;
     const verdict = isLarge ? this.#verdicts.get(request) : undefined;
     if (verdict !== undefined) return verdict;

@@ -105,6 +105,15 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
   ...rules('admin', '', ['POST /v1/nodes/:id/cordon', 'DELETE /v1/nodes/:id/cordon']),
 ]);
 
+/** What an operator needs to inspect a cluster without a quorum. Every login may make these calls. */
+export const INSPECTION_CALLS: ReadonlySet<string> = new Set([
+  ...['Status', 'WatchTopology', 'Probe', 'ListJobs'].map((name) => `/rkv.v1.Admin/${name}`),
+  ...['status', 'shards', 'nodes', 'jobs'].map((name) => `GET /v1/${name}`),
+  'GET /metrics',
+  // The client is not connected until this stream has opened. Each request in it is checked.
+  '/rkv.v1.Kv/Session',
+]);
+
 /** The data commands that appear in the audit log, like those in the category `@admin`. */
 export const ADMIN_COMMANDS: ReadonlySet<string> = new Set([
   'flushdb',

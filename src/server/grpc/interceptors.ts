@@ -86,7 +86,7 @@ export function authorizeCalls(auth: AccessControl): ServerInterceptor {
               if (responseStream) unsubscribe = caller.onRevoked(enforce);
               proceed(metadata);
             };
-            auth.authenticate(header, address, guard, connection, onCaller);
+            auth.authenticate(header, address, guard, connection, onCaller, path);
           },
           // A client could otherwise hold a request back until after its user was revoked.
           onReceiveHalfClose(proceed) {

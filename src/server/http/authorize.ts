@@ -51,7 +51,7 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
     const address = auth.isEnabled ? peerAddress(socket) : '';
     const connection = app.connections.requesterOf(socket);
     const header = bearerToken ? bearerToBasic(headers.authorization) : headers.authorization;
-    auth.authenticate(header, address, connection, connection, (caller) => {
+    const onCaller = (caller: Caller): void => {
       const refusal = app.connections.setUser(socket, caller.isAuthenticated ? caller.user : null);
       const denial = refusal ?? checkRule(caller, rule, name);
       if (rule !== 'user' && denial !== null)
@@ -61,7 +61,8 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
       request.caller = caller;
       request.peer = address;
       done(denial ?? undefined);
-    });
+    };
+    auth.authenticate(header, address, connection, connection, onCaller, name);
   });
 
   app.addHook('preHandler', (request, _reply, done) => {

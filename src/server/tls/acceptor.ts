@@ -2,16 +2,14 @@
  * Terminates TLS in front of a node's servers, which only ever see verified connections. A rejected
  * client is told why in its own protocol, since it would otherwise see only a reset.
  */
-import { createServer as createHttp2Server } from 'node:http2';
 import type { Socket } from 'node:net';
-import { Duplex } from 'node:stream';
 import { createServer, type TLSSocket } from 'node:tls';
-import { status } from '@grpc/grpc-js';
 import { TLS_ERROR_PREFIX, TLS_HANDSHAKE_RECORD } from '../../api/tls.js';
 import type { Clock } from '../../common/clock.js';
 import { peerAddress, type TlsTerminator } from '../../common/listener.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { RateLimitedLog, stripPort } from '../../common/logging/rate-limited-log.js';
+import { sendGrpcRejection } from '../../rpc/grpc-rejection.js';
 import { PendingHandshakes } from '../../rpc/transport/pending-handshakes.js';
 import { FairQueue } from '../fair-queue.js';
 import { type CertificateStore, checkRemoteCertificate } from './certificate-store.js';
@@ -25,8 +23,8 @@ const MAX_WAITING_INPUT_BYTES = 16 * 1024;
 const CONCURRENCY = 32;
 /** After this long, a handshake gives up its `CONCURRENCY` permit and continues without blocking the queue. */
 const MAX_PERMIT_MS = 1000;
-/** The input that is read from a rejected client, and the part of it that is parsed as HTTP/2. */
-const REJECTED_INPUT = { readBytes: 1024 * 1024, parsedBytes: 4096 };
+/** The input that is read from a rejected client. */
+const MAX_REJECTED_INPUT_BYTES = 1024 * 1024;
 
 interface Protocol {
   readonly alpn: string[] | undefined;
@@ -49,34 +47,7 @@ const PROTOCOLS = {
             `Content-Length: ${message.length + 1}\r\n\r\n${message}\n`,
         ),
   },
-  grpc: {
-    alpn: ['h2'],
-    sendRejection(socket, message) {
-      const headers = {
-        'content-type': 'application/grpc',
-        'grpc-status': status.UNAVAILABLE,
-        'grpc-message': message,
-      };
-      // Given the socket itself, Node.js would read and parse any amount of input natively.
-      const limited = new Duplex({
-        read: () => undefined,
-        write: (chunk, _, done) => void socket.write(chunk, () => done()),
-      });
-      let remainingBytes = REJECTED_INPUT.parsedBytes;
-      socket.on('data', (chunk: Buffer) => {
-        if (remainingBytes > 0) limited.push(chunk.subarray(0, remainingBytes));
-        remainingBytes -= chunk.length;
-      });
-      socket.resume().once('close', () => limited.destroy());
-      limited.once('close', () => socket.destroy());
-      createHttp2Server({ settings: { maxConcurrentStreams: 8 }, maxSessionMemory: 1 })
-        .on('stream', (stream) => {
-          stream.on('error', () => undefined);
-          if (!stream.destroyed && !stream.closed) stream.respond(headers, { endStream: true });
-        })
-        .emit('connection', limited);
-    },
-  },
+  grpc: { alpn: ['h2'], sendRejection: sendGrpcRejection },
 } satisfies Record<string, Protocol>;
 
 export interface AcceptorOptions {
@@ -205,7 +176,7 @@ export class TlsAcceptor {
     this.#warn(socket, reason);
     this.#closeAfterTimeout(socket);
     socket.on('data', () => {
-      if (socket.bytesRead > REJECTED_INPUT.readBytes) socket.pause();
+      if (socket.bytesRead > MAX_REJECTED_INPUT_BYTES) socket.pause();
     });
     protocol.sendRejection(socket, TLS_ERROR_PREFIX + reason);
   }

@@ -392,6 +392,8 @@ export class SimNode {
         running.transport = transport;
         return transport;
       },
+      // The option holds the secrets themselves, separated by commas.
+      readPeerSecrets: async (path) => path.split(','),
       preJoin: createPreJoinClient(this.deps.network, process, this.id),
       startGrpcServer: async (options) => {
         running.grpc = options;

@@ -26,9 +26,18 @@ const slowWrite = (key: string): Command =>
 /** Starts a cluster in which node 1 leads every group, and `default` is the user under test. */
 async function open(grants: Partial<UserRecord> = {}) {
   const scenario = await Scenario.open({
-    options: { shards: 4, balanceMs: 0, shortCommandSteps: 3000, pageBytes: 64, chunkEdits: 1 },
+    options: {
+      shards: 4,
+      balanceMs: 0,
+      shortCommandSteps: 3000,
+      pageBytes: 64,
+      chunkEdits: 1,
+      peerSecretFile: 'secret',
+    },
   });
   await scenario.makeLeader(1);
+  // The first user needs every node to have registered its secret.
+  await scenario.advance(1_000);
   const running = (id: number) => scenario.node(id).running!;
   const callerOn = (id: number) => running(id).grpc!.auth.anonymous();
 

@@ -141,8 +141,8 @@ describe('after a loss of quorum', () => {
     expect(apiOf(s, 1).admin.options().splitLoad).toBe(7);
   });
 
-  async function openWithoutNode1(): Promise<Scenario> {
-    const s = await openFilled({ nodes: 5 });
+  async function openWithoutNode1(options = {}): Promise<Scenario> {
+    const s = await openFilled({ nodes: 5, options });
     await s.makeLeader(3);
     s.kill(1);
     await s.advance(3_000);
@@ -272,7 +272,7 @@ describe('after a loss of quorum', () => {
   }
 
   it('keeps access control on if the users are lost, even on a node that never saw one', async () => {
-    const s = await openWithoutNode1();
+    const s = await openWithoutNode1({ peerSecretFile: 'secret' });
     const addAdmin = () =>
       call(s, 2, ({ auth }) => auth.users.import('test', [{ ...IMPLICIT_USER, name: 'admin' }]));
     await addAdmin();

@@ -1,0 +1,108 @@
+/**
+ * Decides when this node requires its peers to prove the secret, and whether it may have missed the
+ * first user. With TLS, the peer port always requires a certificate.
+ *
+ * @see docs/internals/peer-authentication.md
+ */
+import { PEER_AUTH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import type { Identity } from '../../cluster/membership/identity-file.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import {
+  CERTIFICATE,
+  currentMembers,
+  hasRegistered,
+  PEER_SECRET_REMEDY,
+} from '../../cluster/metadata/peer-credentials.js';
+import { RkvError } from '../../common/errors.js';
+import type { NodeContext } from '../context.js';
+import type { Environment } from '../environment.js';
+
+/** What this node can prove to its peers, as it registers it in the metadata. */
+export const peerCredentials = ({ tls, peerAuth }: Environment): readonly string[] =>
+  tls === undefined ? (peerAuth?.keyIds ?? []) : [CERTIFICATE];
+
+/**
+ * Whether a data directory requires authentication before its metadata has been read.
+ *
+ * @param identity - Null for an empty directory.
+ */
+export function identityRequiresAuth(identity: Identity | null, environment: Environment): boolean {
+  if (identity?.requiresPeerAuth) return true;
+  // A node records `seeds` when it joins, and `peerAddresses` once it has the metadata.
+  const isJoining = identity?.seeds !== undefined && identity.peerAddresses === undefined;
+  return (!identity?.bootstrapped || isJoining) && peerCredentials(environment).length > 0;
+}
+
+export class PeerAuthPolicy {
+  readonly #context: NodeContext;
+  readonly #meta: MetadataState;
+  readonly #credentials: readonly string[];
+  #isConfirmedOpen = false;
+  #knowsUsers: boolean;
+
+  constructor(context: NodeContext, meta: MetadataState) {
+    this.#context = context;
+    this.#meta = meta;
+    this.#credentials = peerCredentials(context.environment);
+    this.#knowsUsers = context.dataDir.identity.requiresPeerAuth === true;
+  }
+
+  /**
+   * Call before the peer port opens.
+   *
+   * @throws {RkvError} `USAGE` if the node could never serve, for lack of a credential.
+   */
+  async start(): Promise<void> {
+    const { dataDir, adminPassword } = this.#context;
+    const { bootstrapped, hadPeerCredential } = dataDir.identity;
+    this.#meta.watch(() => this.#update());
+    if (this.#credentials.length > 0) {
+      // This must be durable before the node registers, which allows a first user.
+      if (!hadPeerCredential) await dataDir.update({ hadPeerCredential: true });
+      return;
+    }
+    const needsCredential = this.#knowsUsers || (adminPassword !== null && !bootstrapped);
+    if (needsCredential && currentMembers(this.#meta.metadata).length > 1) {
+      const message = 'a cluster with users and several nodes needs TLS or --peer-secret-file';
+      const hint = bootstrapped ? 'give this node the same file as the others' : PEER_SECRET_REMEDY;
+      throw new RkvError('USAGE', message, { hint });
+    }
+  }
+
+  /** Whether the other nodes could have created the first user while this node was down. */
+  get mayHaveMissedUsers(): boolean {
+    return (
+      this.#meta.clusterVersion < PEER_AUTH_CLUSTER_VERSION ||
+      this.#context.dataDir.identity.hadPeerCredential === true
+    );
+  }
+
+  /** Call when a linearizable read has found no users. */
+  onConfirmedOpen(): void {
+    this.#isConfirmedOpen = true;
+    this.#update();
+  }
+
+  #update(): void {
+    const { dataDir, environment } = this.#context;
+    const { metadata, clusterVersion } = this.#meta;
+    const isEnforced = clusterVersion >= PEER_AUTH_CLUSTER_VERSION;
+    if (isEnforced && metadata.users !== undefined && !this.#knowsUsers) {
+      this.#knowsUsers = true;
+      // If this write fails, the next start finds the users in the metadata, and writes again.
+      dataDir.update({ requiresPeerAuth: true }).catch(() => undefined);
+    }
+    const assumesUsers = isEnforced && !this.#isConfirmedOpen && this.#canAllMembersAuthenticate;
+    const isFounding = !dataDir.identity.bootstrapped && this.#credentials.length > 0;
+    environment.peerAuth?.setRequired(this.#knowsUsers || assumesUsers || isFounding);
+  }
+
+  get #canAllMembersAuthenticate(): boolean {
+    const others = currentMembers(this.#meta.metadata).filter(
+      (node) => node.id !== this.#context.self && hasRegistered(node),
+    );
+    return this.#credentials.some((credential) =>
+      others.every((node) => node.peerCredentials?.includes(credential)),
+    );
+  }
+}
