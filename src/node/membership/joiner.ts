@@ -27,7 +27,7 @@ import { findPeerAuthError } from '../../rpc/transport/peer-auth.js';
 import { META_GROUP, nodeId } from '../../shard/ids.js';
 import type { Environment } from '../environment.js';
 import { JOIN_TIMEOUT_MS, type NodeOptions } from '../types.js';
-import { identityRequiresAuth } from './peer-auth-policy.js';
+import { identityRequiresAuth } from './credentials.js';
 
 const CALL_TIMEOUT_MS = 3_000;
 const BACKOFF = new Backoff(100, 3_000);

@@ -25,8 +25,8 @@ import type { Transport } from '../../rpc/transport/transport.js';
 import type { Descriptor } from '../../shard/descriptor.js';
 import { META_GROUP, nodeId } from '../../shard/ids.js';
 import type { NodeContext } from '../context.js';
+import { peerCredentials } from './credentials.js';
 import { MetadataWatcher } from './metadata-watcher.js';
-import { peerCredentials } from './peer-auth-policy.js';
 
 const INTERVAL_MS = 1_000;
 const PROPOSE_TIMEOUT_MS = 2_000;
