@@ -108,6 +108,11 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         find: 'if (!hasEnoughClocks)',
         replace: 'if (!this.#trusted && !hasEnoughClocks)',
       },
+      {
+        file: 'src/raftstore/cluster-clock.ts',
+        find: 'Math.ceil(nodes / 2)',
+        replace: 'Math.min(nodes, 1)',
+      },
     ],
     caughtBy: [
       {
@@ -121,8 +126,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raftstore/cluster-clock.ts',
-        find: 'isInitialSync && skew > 0',
-        replace: 'isInitialSync && skew > STEP_THRESHOLD_MS',
+        find: 'if (isColdStart) this.#offset',
+        replace: 'if (isColdStart && confirmedSkew() > STEP_THRESHOLD_MS) this.#offset',
       },
       {
         file: 'src/raftstore/cluster-clock.ts',

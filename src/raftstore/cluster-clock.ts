@@ -4,7 +4,10 @@
  * requested. A replicated offset, normally 0, converts it to Unix time and absorbs those jumps.
  *
  * Drift is slewed toward the median of the live nodes' reference times (wall clock minus offset),
- * so one wrong clock out of three has no effect.
+ * but only as far as half of all voting nodes confirm. A minority of wrong clocks thus has no effect,
+ * even if it is most of the nodes that are up.
+ *
+ * @see docs/internals/cluster-time.md
  */
 import type { Clock } from '../common/clock.js';
 import type { EpochMs, MonoMs } from '../common/time.js';
@@ -21,6 +24,8 @@ const RETURN_DELAY_MS = 500;
 /** Clocks that differ by no more than this are considered to agree. */
 export const CLOCK_TOLERANCE_MS = 1_000;
 const SAMPLE_TTL_MS = 3_000;
+/** How long a cold start waits for the missing nodes if their clocks could change the result. */
+const COLD_START_WAIT_MS = 3_000;
 const NO_NODES: ReadonlySet<NodeId> = new Set();
 
 interface ClockSample {
@@ -42,6 +47,9 @@ export class ClusterClock {
   #jumpedAt: MonoMs | null = null;
   #proposedWallOffsetMs: number | null = null;
   #trusted = false;
+  /** When this node first heard a quorum in which no node knew the time. */
+  #coldStartAt: MonoMs | null = null;
+  #missingClocks = 0;
 
   /** Runs from `appliedTime`, the latest applied log time, until enough peers have reported. */
   constructor(clock: Clock, appliedTime: EpochMs, wallOffsetMs = (): number => 0) {
@@ -55,6 +63,14 @@ export class ClusterClock {
   /** False until enough clocks have been sampled. No entry may be timestamped before then. */
   get trusted(): boolean {
     return this.#trusted;
+  }
+
+  /**
+   * How many more voting nodes must start before the time is known, if this node has a quorum and
+   * lacks only their clocks. Otherwise 0.
+   */
+  get missingClocks(): number {
+    return this.#missingClocks;
   }
 
   now(): EpochMs {
@@ -119,6 +135,7 @@ export class ClusterClock {
     const elapsed = Math.max(0, now - this.#adjustedAt);
     this.#adjustedAt = now;
     this.#proposedWallOffsetMs = null;
+    this.#missingClocks = 0;
     const recent = [...this.#samples].filter(([, { at }]) => now - at <= SAMPLE_TTL_MS);
     const samples = recent.flatMap(([node, sample]) => (nonVoting.has(node) ? [] : sample));
     const offsets = samples.map(({ offset }) => offset);
@@ -138,20 +155,45 @@ export class ClusterClock {
       ? []
       : samples.flatMap(({ clusterOffset }) => clusterOffset ?? []);
     this.#offset = Math.max(this.#offset, ...peerOffsets);
-    const isInitialSync = !this.#trusted && peerOffsets.length === 0;
+    const isColdStart = !this.#trusted && peerOffsets.length === 0;
+    if (isColdStart && !this.#knowsDowntime(offsets, votingNodes, now)) return;
     this.#trusted = true;
-    const skew = skewToMedian(offsets, this.#offset);
-    if (isInitialSync && skew > 0) {
-      // Only the wall clocks can tell how long the whole cluster was down.
-      this.#offset += skew;
-    } else if (Math.abs(skew) <= STEP_THRESHOLD_MS) {
+    const confirmedSkew = () => skewToMedian(offsets, this.#offset, half(votingNodes));
+    // Only the wall clocks can tell how long the whole cluster was down.
+    if (isColdStart) this.#offset += Math.max(0, confirmedSkew());
+    this.#catchUpWithPeers(samples, skewToMedian(offsets, this.#offset));
+    const skew = confirmedSkew();
+    if (Math.abs(skew) <= STEP_THRESHOLD_MS)
       this.#offset += Math.max(-MAX_SLEW_RATE * elapsed, Math.min(MAX_SLEW_RATE * elapsed, skew));
-    } else if (skew > 0) this.#catchUpWithPeers(samples, skew);
-    this.#detectJump(skewToMedian(offsets, this.#offset), now);
+    this.#detectJump(confirmedSkew(), now);
   }
 
-  /** If a peer's cluster time is ahead as well, this machine was paused and no clock has jumped. */
+  /**
+   * Whether a cold start has heard enough clocks. Fewer than half never are, even if their nodes could
+   * commit. Suppose that two of five nodes start an hour after the last log entry:
+   *
+   * - If they trusted their clocks, and both were a day ahead, they would expire a day's worth of keys.
+   * - If they resumed from that entry, they would be an hour behind. A lock that they granted for 30 s
+   *   would end as soon as the other three nodes added the hour.
+   */
+  #knowsDowntime(offsets: number[], votingNodes: number, now: MonoMs): boolean {
+    this.#coldStartAt ??= now;
+    this.#missingClocks = Math.max(0, half(votingNodes) - offsets.length);
+    if (this.#missingClocks > 0) return false;
+    if (offsets.length >= votingNodes || now - this.#coldStartAt >= COLD_START_WAIT_MS) return true;
+    // One node of two has no second opinion. Its peer may well be running, and about to connect.
+    const stepMs =
+      offsets.length === 1 ? 0 : skewToMedian(offsets, this.#offset, half(votingNodes));
+    // One slow clock among three of five would hide the downtime, which a fourth clock can confirm.
+    return skewToMedian(offsets, this.#offset) - Math.max(0, stepMs) <= CLOCK_TOLERANCE_MS;
+  }
+
+  /**
+   * If a peer's cluster time is ahead as well, this machine was paused and no clock has jumped. The
+   * median of the live clocks is enough here, because the step ends at a time that the cluster already has.
+   */
   #catchUpWithPeers(samples: readonly ClockSample[], skew: number): void {
+    if (skew <= STEP_THRESHOLD_MS) return;
     const latest = Math.max(...samples.map(({ clusterOffset }) => clusterOffset ?? this.#offset));
     const lag = latest - this.#offset;
     if (lag > CLOCK_TOLERANCE_MS) this.#offset += Math.min(lag, skew);
@@ -179,14 +221,22 @@ export class ClusterClock {
   }
 }
 
+/** The fewest nodes that are not a minority. */
+const half = (nodes: number): number => Math.ceil(nodes / 2);
+
 /**
  * Returns how far the median of `offsets` is ahead of `offset`. With an even count, any value
  * between the two middle samples counts as the median: there is no way to tell which of the two is
  * wrong, so a clock between them stays where it is.
+ *
+ * @param minClocks - The skew goes only as far as this many samples confirm. For samples that are 0, 60
+ *   and 60 s ahead, it is 60 s if two must confirm it, and 0 if three must.
  */
-function skewToMedian(offsets: number[], offset: number): number {
+function skewToMedian(offsets: number[], offset: number, minClocks = 1): number {
+  const rank = Math.max(minClocks, Math.floor(offsets.length / 2) + 1);
+  if (rank > offsets.length) return 0;
   offsets.sort((a, b) => a - b);
-  const lower = offsets[Math.floor((offsets.length - 1) / 2)] as number;
-  const upper = offsets[Math.floor(offsets.length / 2)] as number;
+  const lower = offsets[offsets.length - rank] as number;
+  const upper = offsets[rank - 1] as number;
   return Math.max(lower, Math.min(upper, offset)) - offset;
 }

@@ -32,9 +32,35 @@ describe('the cluster clock', () => {
     const cluster = new ClusterClock(clock, at(0));
     cluster.adjust(4);
     expect(cluster.trusted).toBe(false);
+    // It first gives its peer some time to connect.
+    cluster.adjust(2);
+    expect(cluster.trusted).toBe(false);
+    clock.advance(3_000);
     cluster.adjust(2);
     expect(cluster.trusted).toBe(true);
-    expect(cluster.now()).toBe(5 * HOUR);
+    expect(cluster.now()).toBe(clock.wall());
+  });
+
+  it('is never moved by a minority, whichever nodes are up', () => {
+    for (let nodes = 3; nodes <= 9; nodes++) {
+      const wrong = Math.ceil(nodes / 2) - 1;
+      for (let up = 1; up <= nodes; up++) {
+        for (const skew of [4_000, HOUR]) {
+          const clock = manualClock(10 * HOUR + skew);
+          const cluster = new ClusterClock(clock, at(9 * HOUR));
+          const trueTime = () => 10 * HOUR + clock.monotonic();
+          for (let second = 0; second < 20; second++) {
+            clock.advance(1_000);
+            for (let id = 2; id <= up; id++)
+              cluster.onHeartbeat(nodeId(id), trueTime() + (id <= wrong ? skew : 0));
+            cluster.adjust(nodes, new Set(), false, () => true);
+            expect(cluster.proposedWallOffsetMs).toBeNull();
+          }
+          expect(cluster.trusted).toBe(up > wrong);
+          expect(cluster.now()).toBe(trueTime() - (up > wrong ? 0 : HOUR));
+        }
+      }
+    }
   });
 
   it('needs a second clock even if this node is a quorum by itself', () => {

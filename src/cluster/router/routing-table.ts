@@ -105,7 +105,11 @@ export function createRouting(
     budget: shortBudget(options.shortCommandSteps),
     /** How long a request may wait for long commands, in addition to its timeout. */
     maxBusyMs: () => options.longCommandTimeoutMs,
+    /** Whether the settings let reads rely on leases, and thus on clocks. */
+    usesLeases: (): boolean => options.leaderLeases === 'on',
     clusterNow: () => raftStore.clusterClock.now(),
+    /** See `ClusterClock.missingClocks`. */
+    missingClocks: () => raftStore.clusterClock.missingClocks,
     wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
     /** The current `notify-keyspace-events` mask. */
     keyspaceEvents: raftStore.keyspaceEvents,

@@ -571,6 +571,11 @@ export class ShardRequest {
     if (this.#isOutcomeUnknown) {
       return new RkvError('OUTCOME_UNKNOWN', ERRORS.OUTCOME_UNKNOWN.help, details);
     }
+    if (route === null && this.#context.routing.missingClocks() > 0) {
+      const message =
+        'this node waits for more clocks to learn the time: start at least half of the voting nodes';
+      return new RkvError('NO_LEADER', message, { hint: 'rkv status' });
+    }
     const leader = route === null ? null : this.#context.routing.leader(route.group);
     const isIsolated = route === null || this.#context.routing.isIsolated();
     if (isIsolated || leader === null) {

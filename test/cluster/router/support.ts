@@ -99,6 +99,8 @@ export function setup() {
     alive: () => true,
     isSlow: () => false,
     isIsolated: () => false,
+    missingClocks: () => 0,
+    usesLeases: () => false,
     isolatedMs: () => 0,
     local: (group) =>
       group !== 1

@@ -1,6 +1,7 @@
 /** Keys expire on time despite clock jumps and leader changes. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId } from '../../../src/shard/ids.js';
+import { TRUE_WALL_OFFSET } from '../faults/clocks.js';
 import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
@@ -124,6 +125,79 @@ describe('all wall clocks jumping', () => {
     await scenario.advance(15_000);
     await expectExactExpiry(scenario);
     expect(await scenario.get('old')).toBe(null);
+  });
+});
+
+describe('a minority of wrong clocks', () => {
+  /** Nodes 1 and 2 are a quorum of the shard. `short` expires during the outage, and `long` does not. */
+  async function stopFive(offsetsMs: readonly number[]): Promise<Scenario> {
+    const scenario = await Scenario.open({ nodes: 5, replicas: 3 });
+    await scenario.set('long', 'v', ['PX', '1800000']);
+    await scenario.set('short', 'v', ['PX', '20000']);
+    await scenario.advance(2_000);
+    for (const id of [1, 2, 3, 4, 5]) scenario.kill(id);
+    await scenario.advance(60_000);
+    for (const [i, ms] of offsetsMs.entries()) scenario.node(i + 1).hardwareClock.wallOffset += ms;
+    return scenario;
+  }
+
+  async function expectTrueTime(scenario: Scenario, ids: readonly number[]): Promise<void> {
+    for (const id of ids) {
+      const node = scenario.node(id);
+      expect([await scenario.get('long', node), await scenario.get('short', node)]).toEqual([
+        'v',
+        null,
+      ]);
+      const { clusterClock } = node.running!.raftStore!;
+      const trueMs = scenario.cluster.timeline.now + TRUE_WALL_OFFSET;
+      expect(Math.abs(clusterClock.now() - trueMs)).toBeLessThan(1_000);
+      expect(clusterClock.wallOffsetMs).toBe(0);
+    }
+  }
+
+  it.each([
+    ['alone', [1, 2]],
+    ['with a third node', [1, 2, 3]],
+  ])('expires nothing by starting first, %s', async (_, first) => {
+    const scenario = await stopFive([HOUR_MS, HOUR_MS]);
+    for (const id of first) scenario.node(id).start();
+    await scenario.advance(20_000);
+    if (first.length === 2) await scenario.start(3);
+    // Two nodes are still down. The wait is long enough for slewing and for a new wall-clock offset.
+    await scenario.advance(15_000);
+    await expectTrueTime(scenario, [1, 2, 3]);
+    await scenario.start(4, 5);
+    await expectTrueTime(scenario, [4, 5]);
+  });
+
+  it('does not hide an outage by starting just before the others', async () => {
+    const scenario = await stopFive([-HOUR_MS]);
+    for (const id of [1, 2, 3]) scenario.node(id).start();
+    await scenario.advance(1_500);
+    await scenario.start(4, 5);
+    await expectTrueTime(scenario, [1, 2, 3, 4, 5]);
+  });
+
+  it.each([4_000, HOUR_MS])(
+    'moves no time by jumping %d ms while two nodes are down',
+    async (ms) => {
+      const scenario = await stopFive([]);
+      await scenario.start(1, 2, 3);
+      await expectTrueTime(scenario, [1, 2, 3]);
+      for (const id of [1, 2]) scenario.node(id).hardwareClock.wallOffset += ms;
+      await scenario.advance(20_000);
+      await expectTrueTime(scenario, [1, 2, 3]);
+    },
+  );
+
+  it.each([1, 3])('is not brought by a node that joins a cluster of %d', async (nodes) => {
+    const scenario = await Scenario.open({ nodes });
+    await scenario.set('long', 'v', ['PX', '1800000']);
+    const joined = scenario.addNode();
+    scenario.node(nodes + 1).hardwareClock.wallOffset += HOUR_MS;
+    await joined;
+    await scenario.advance(5_000);
+    await expectTrueTime(scenario, [1, nodes + 1]);
   });
 });
 

@@ -81,6 +81,19 @@ const call = (
 const keyIn = (shard: number, suffix: string): string =>
   KEYS.map((key) => key + suffix).find((key) => keyBucket(Buffer.from(key)) >> 7 === shard - 1)!;
 
+it('three of seven nodes that have every quorum wait for more clocks, until they are recovered', async () => {
+  const s = await openFilled({ nodes: 7 });
+  killAll(s);
+  for (const id of ALL) s.node(id).start();
+  await s.advance(5_000);
+  await expect(s.awaitReply(s.send(command('get', 'key0'), s.node(1)))).rejects.toThrow(
+    'start at least half of the voting nodes',
+  );
+  const { shards } = await recover(s, ALL);
+  expect(shards.map(({ fate }) => fate)).toEqual(['whole']);
+  await expectFilled(s, 'old');
+});
+
 describe('with a search index', () => {
   const DOCUMENTS = KEYS.slice(0, 20);
   const create = (s: Scenario) => s.execute(command('ft.create', 'docs', 'SCHEMA', 'state', 'TAG'));

@@ -141,8 +141,10 @@ describe('without a majority of the nodes', () => {
     const scenario = await open(5);
     for (const id of [3, 4, 5]) scenario.kill(id);
     await expectService(scenario, [1, 2], { role: 'master', isReady: true });
-    await restart(scenario, 1, 2);
-    await expectService(scenario, [1, 2], { role: 'master' });
+    for (const id of [1, 2]) {
+      await restart(scenario, id);
+      await expectService(scenario, [1, 2], { role: 'master' });
+    }
   });
 
   it('a replica that reaches only the spare reports that it is cut off', async () => {
