@@ -1,4 +1,4 @@
-/** The time until writes resume after the leader is killed, which includes waiting out its lease. */
+/** The time until writes resume after the leader is killed. */
 import assert from 'node:assert/strict';
 import { TempCluster } from '../lib/cluster.js';
 import { killPid, timeMs, waitFor } from '../lib/process.js';
@@ -26,7 +26,7 @@ async function timeFailover(scope: Scope, cluster: TempCluster): Promise<number>
   const [onFollower] = await connectPool(scope, follower.addresses.redis!, 1, TIMEOUT_MS);
   const write = async () => (await onFollower!.call('SET', 'key', 'value')) === '+OK';
   const writeWithRetries = () => waitFor('a write', write, { intervalMs: RETRY_MS });
-  // An idle shard would have no lease for the election to wait out.
+  // A recent read must not delay the election.
   await writeWithRetries();
   assert.equal(await onLeader!.call('GET', 'key'), 'value');
   assert(killPid(leader.pid), 'The leader had already exited.');

@@ -89,7 +89,6 @@ async function* run({
   );
   const fault = { kind: 'delay', links, delayMs: ROUND_TRIP_MS / 2, forMs: 600_000 } as const;
   const delay = injectFault(cluster.ref, fault);
-  // A read under a lease would not show the delay.
   const probe = () => latencyMs(redis, [['SET', local, '1']], 15);
   await waitFor('the delay', async () => (await probe()).min >= ROUND_TRIP_MS);
   for (const [i, { workload, measure }] of cases.entries()) {

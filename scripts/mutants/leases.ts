@@ -46,6 +46,38 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     find: " && message.kind !== 'append'",
     replace: '',
   }),
+  {
+    name: 'leader lease: a later round without a promise confirms it',
+    edits: [
+      {
+        file: 'src/raft/lease.ts',
+        find: 'oldestUnconfirmed <= leader.leaseRound',
+        replace: 'leader.round === leader.leaseRound',
+      },
+    ],
+    caughtBy: [
+      { file: 'test/raft/read-index.test.ts', test: 'until the round for a lease is confirmed' },
+    ],
+  },
+  {
+    name: 'leader lease: new voters make no promise',
+    edits: [
+      { file: 'src/raft/lease.ts', find: ' || leader.pendingConfIndex > log.applied', replace: '' },
+    ],
+    caughtBy: [
+      { file: 'test/raft/read-index.test.ts', test: 'by a membership change after a lease' },
+    ],
+  },
+  mutant('its round asks for no promise', 'does not vote', {
+    file: READ_QUEUE,
+    find: 'readIndex(context, leaseStart !== null)',
+    replace: 'readIndex(context, false)',
+  }),
+  mutant('every round gets a promise', 'failover waits for no promise', {
+    file: PROMISES,
+    find: 'if (message.noPromise) return;',
+    replace: '',
+  }),
   mutant('the promise drops an early pre-vote', 'delays failover by no more than the promise', {
     file: 'src/raft/election.ts',
     find: '> 0 || isVoteWithheld(core)',

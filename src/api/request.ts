@@ -70,7 +70,7 @@ export interface RequestId {
  *
  * - `linearizable`: sees every acknowledged write; confirmed with a quorum (ReadIndex).
  * - `follower`: also linearizable, but served by a follower.
- * - `lease`: like `linearizable`, but a leader with a valid lease skips the quorum. Assumes bounded
+ * - `lease`: like `linearizable`, but with `leaderLeases on`, a leader with a valid lease skips the quorum. That assumes bounded
  *   clock drift.
  * - `stale`: may miss writes acknowledged in the last `maxStalenessMs` milliseconds.
  *

@@ -131,9 +131,9 @@ export const OPTION_SPECS = {
   leaderLeases: {
     type: 'enum',
     values: ['on', 'off'],
-    default: 'on',
+    default: 'off',
     dynamic: true,
-    help: 'Let leaders serve reads without a quorum round trip, which assumes bounded clock drift.',
+    help: 'Let leaders serve reads without a quorum round trip. A machine that is frozen together with its clocks can then serve stale reads.',
   },
   electionMs: {
     ...duration(1000, { min: 250, max: 60_000 }),

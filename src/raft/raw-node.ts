@@ -70,9 +70,9 @@ export function createRaft(
       if (core.role.name !== 'leader') return rejected('not-leader');
       return checked(proposeConfChange(core, core.role, change, size));
     },
-    readIndex(context) {
+    readIndex(context, isForLease = true) {
       wake(core);
-      checked(readIndex(core, context));
+      checked(readIndex(core, context, isForLease));
     },
     leaseIndex: () => leaseIndex(core),
     transferLeader(to) {

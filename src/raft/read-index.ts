@@ -16,9 +16,9 @@ import type { MessageOf } from './types.js';
 /** Maximum in-flight ReadIndex requests per follower. Further reads queue for the next batch. */
 const MAX_FORWARDED = 64;
 
-export function readIndex(core: Core, context: number): void {
+export function readIndex(core: Core, context: number, isForLease: boolean): void {
   const { role } = core;
-  if (role.name === 'leader') role.queuedReads.push({ kind: 'local', context });
+  if (role.name === 'leader') role.queuedReads.push({ kind: 'local', context, isForLease });
   else if (role.name === 'follower' && role.leader !== null) role.queuedReads.push(context);
   else failReads(core, [context]);
 }
@@ -54,6 +54,8 @@ export function beginRound(core: Core, leader: Leader): boolean {
   leader.round++;
   const requests = leader.queuedReads;
   leader.queuedReads = [];
+  if (requests.some((request) => request.kind === 'local' && request.isForLease))
+    leader.leaseRound = leader.round;
   const index = core.log.committed;
   const unconfirmed = requests.filter((request) => {
     if (!isConfirmed(core, leader, leader.round, request)) return true;

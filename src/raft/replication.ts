@@ -5,6 +5,7 @@
 import { assert, must } from '../common/assert.js';
 import type { LogIndex, Term } from '../shard/ids.js';
 import { maybeCommit } from './commit.js';
+import { needsPromise } from './lease.js';
 import { send } from './outbox.js';
 import { beginRound, onRoundAck } from './read-index.js';
 import type { Core, Leader } from './state.js';
@@ -53,7 +54,8 @@ function sendHeartbeat(core: Core, leader: Leader, progress: Progress): void {
   const commit = Math.min(progress.match, core.log.committed) as LogIndex;
   const { self: from, term } = core;
   const { round } = leader;
-  send(core, { kind: 'heartbeat', from, to: progress.replica, term, commit, round });
+  const noPromise = !needsPromise(core, leader);
+  send(core, { kind: 'heartbeat', from, to: progress.replica, term, commit, round, noPromise });
   if (commit > progress.sentCommit) progress.sentCommit = commit;
   if (leader.removal !== null && commit >= leader.removal.index) progress.removalRound ??= round;
 }
@@ -129,7 +131,19 @@ function sendAppend(
   const { round } = leader;
   const { replica: to } = progress;
   const commit = log.committed;
-  send(core, { kind: 'append', from, to, term, prevIndex, prevTerm, entries, commit, round });
+  const noPromise = !needsPromise(core, leader);
+  send(core, {
+    kind: 'append',
+    from,
+    to,
+    term,
+    prevIndex,
+    prevTerm,
+    entries,
+    commit,
+    round,
+    noPromise,
+  });
   progress.sentCommit = commit;
   const lastSent = entries[entries.length - 1];
   if (lastSent !== undefined && progress.state.kind === 'replicate') {

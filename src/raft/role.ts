@@ -92,6 +92,7 @@ export function becomeLeader(core: Core): void {
     queuedReads: [],
     round: 0,
     rounds: [],
+    leaseRound: 0,
     transfer: null,
     removal: null,
     idleElapsed: 0,

@@ -52,7 +52,7 @@ export interface Candidate {
 
 /** A ReadIndex request, made on the leader itself or forwarded by a follower. */
 export type ReadIndexRequest =
-  | { readonly kind: 'local'; readonly context: number }
+  | { readonly kind: 'local'; readonly context: number; readonly isForLease: boolean }
   | { readonly kind: 'forwarded'; readonly from: ReplicaId; readonly context: number };
 
 /** Reads confirmed by the same heartbeat round. */
@@ -84,7 +84,10 @@ export interface Leader {
   queuedReads: ReadIndexRequest[];
   /** Latest heartbeat round started in this term, or 0. */
   round: number;
+  /** The unconfirmed rounds, oldest first. */
   readonly rounds: ReadRound[];
+  /** Latest round of this term from which the application takes a lease, or 0. */
+  leaseRound: number;
   transfer: Transfer | null;
   /** Set once the entry at `index`, which removes this leader from the voters, is applied. */
   removal: { readonly index: LogIndex; elapsed: number } | null;

@@ -108,6 +108,11 @@ export type Message =
        * The leader's latest heartbeat round. The reply echoes it to confirm leadership for reads.
        */
       readonly round: number;
+      /**
+       * No lease will rest on the reply, so the follower need not withhold its vote. An application may
+       * ignore this, or drop it in transit.
+       */
+      readonly noPromise?: boolean;
     })
   | (MessageHeader & {
       readonly kind: 'append-reply';
@@ -125,6 +130,8 @@ export type Message =
       readonly kind: 'heartbeat';
       readonly commit: LogIndex;
       readonly round: number;
+      /** As in an append. */
+      readonly noPromise?: boolean;
     })
   | (MessageHeader & { readonly kind: 'heartbeat-reply'; readonly round: number })
   | (MessageHeader & {
@@ -443,9 +450,11 @@ export interface Raft {
    * `Ready.reads`.
    *
    * @param context - A unique number that identifies the result.
+   * @param isForLease - Whether the application may take a lease from the result. If not, the leader
+   *   can mark its messages with `noPromise`. Default: true.
    * @see Raft dissertation, section 6.4
    */
-  readIndex(context: number): void;
+  readIndex(context: number, isForLease?: boolean): void;
   /**
    * For an application that keeps leases on its own clock; see `RaftConfig.isVoteWithheld`.
    *

@@ -1,7 +1,8 @@
 /**
  * The voters' side of leader leases. A replica that receives a new ReadIndex round promises neither to
  * vote nor to campaign for `PROMISE_MS`. Once a quorum has acknowledged the round, the leader therefore
- * knows that no other leader can be elected for that long after it began the round.
+ * knows that no other leader can be elected for that long after it began the round. A leader that will
+ * build no lease on the reply marks its message with `noPromise`.
  *
  * The node keeps the promises, because a split can replace a replica that has made one.
  *
@@ -46,6 +47,8 @@ export class VotePromises {
   onMessage(group: GroupId, message: Message): void {
     if (message.kind !== 'heartbeat' && message.kind !== 'append') return;
     const { term, round } = message;
+    // The round is not recorded either, because a later message of the same round may need the promise.
+    if (message.noPromise) return;
     // Round 0 means that the leader has begun none in its term.
     if (round === 0) return;
     // A lease counts from the start of its round, so a round that arrives again needs no new promise.

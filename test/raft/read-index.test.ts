@@ -201,6 +201,49 @@ describe('read index', () => {
   });
 });
 
+describe('the promise not to vote', () => {
+  /** Returns whether the heartbeats and appends that `act` causes ask for it. They are all lost. */
+  function asksForPromise(net: Network, act: () => unknown): boolean[] {
+    const asked = new Set<boolean>();
+    net.shouldDrop = (message) => {
+      if (message.kind === 'heartbeat' || message.kind === 'append') asked.add(!message.noPromise);
+      return true;
+    };
+    act();
+    net.stabilize();
+    net.shouldDrop = () => false;
+    return [...asked];
+  }
+
+  it('is not asked for without a lease', () => {
+    const net = electedGroup();
+    expect(asksForPromise(net, () => net.raft(1).readIndex(1, false))).toEqual([false]);
+    net.raft(2).readIndex(2);
+    net.stabilize();
+    expect(asksForPromise(net, () => net.propose(1))).toEqual([false]);
+  });
+
+  it('is asked for in every message until the round for a lease is confirmed', () => {
+    const net = electedGroup();
+    expect(asksForPromise(net, () => net.raft(1).readIndex(7))).toEqual([true]);
+    expect(asksForPromise(net, () => net.raft(1).readIndex(8, false))).toEqual([true]);
+    expect(asksForPromise(net, () => net.propose(1))).toEqual([true]);
+    net.tickAll(2);
+    expect(reads(net, 1)).toEqual(['ctx=7 index=2', 'ctx=8 index=2']);
+    expect(asksForPromise(net, () => net.raft(1).readIndex(9, false))).toEqual([false]);
+  });
+
+  it.each([true, false])('is asked for by a membership change after a lease (%s)', (isForLease) => {
+    const net = electedGroup();
+    net.raft(1).readIndex(7, isForLease);
+    net.stabilize();
+    const steps = [{ op: 'add-learner', replica: id(4) }] as const;
+    const change = () =>
+      net.raft(1).proposeConfChange({ kind: 'change', steps, autoLeave: true }, 1);
+    expect(asksForPromise(net, change)).toEqual([isForLease]);
+  });
+});
+
 describe('lease reads', () => {
   it('only a transfer overrides a withheld vote', () => {
     const vote = { lastIndex: at(0), lastTerm: 0 as never, forced: false };

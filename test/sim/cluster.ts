@@ -43,7 +43,7 @@ export class Cluster {
   readonly #splitChildren = new Set<number>();
   /** Groups with a merge in progress. Other faults must not split or move them. */
   readonly merging = new Set<number>();
-  /** Upper bound on how far a majority of reachable clocks has run ahead. */
+  /** Upper bound on how far the other clocks have run ahead of a frozen leader's. */
   clocksLeadMs = 0;
   /** Upper bound on how far cluster time has lagged; see `trackClockLag`. */
   clocksLagMs = 0;

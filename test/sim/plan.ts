@@ -140,7 +140,7 @@ export function randomPlan(rng: Rng): Plan {
   const hasIdlePeriods = rng.below(4) === 0;
   // High concurrency on one hot key would overwhelm the linearizability checker.
   const maxBatch = rng.pick(focus === 'reads' ? [1, 2] : [1, 4, 16]);
-  const leaderLeases = rng.below(8) === 0 ? 'off' : 'on';
+  const leaderLeases = rng.below(8) < 5 ? 'off' : 'on';
   const maxAppendBytes = rng.pick([4 * KIB, 16 * KIB, 256 * KIB]);
   return {
     focus,
@@ -360,7 +360,7 @@ function latencyPlan(seed: number, rng: Rng): Plan {
     spreadLeaders: false,
     options: {
       shards: needsSpare ? 1 : rng.pick([1, 3]),
-      leaderLeases: rng.pick(['on', 'on', 'on', 'off']),
+      leaderLeases: rng.pick(['off', 'off', 'on', 'off']),
       notifyKeyspaceEvents: rng.pick(['KEA', 'KEA', null]),
       ...(balanced ? {} : { balanceMs: 0 }),
       segmentBytes: 64 * KIB,

@@ -62,12 +62,12 @@ export class ScriptRouter implements Router {
 
   constructor(
     router: Router,
-    routing: Pick<Routing, 'clock' | 'clusterNow'>,
+    routing: Pick<Routing, 'clock' | 'clusterNow' | 'usesLeases'>,
     defineInvalidation: DefineInvalidation,
     memory = new MemoryBudget(),
   ) {
     this.#scripts = new ScriptCache(router, routing, memory);
-    this.#functions = new FunctionCache(router, routing.clock);
+    this.#functions = new FunctionCache(router, routing);
     this.#invalidateEverywhere = defineInvalidation((cache) =>
       cache === 'scripts' ? this.#scripts.clear() : this.#functions.invalidate(),
     );

@@ -202,7 +202,7 @@ export class ReadQueue {
     this.#enterPhase(reads, Phase.replication);
     scheduler.readBatcher.onStarted(reads.length);
     this.#rounds.set(context, { reads, startedAt, leaseStart, size: reads.length });
-    this.#replica.raft.readIndex(context);
+    this.#replica.raft.readIndex(context, leaseStart !== null);
   }
 
   onReadState(state: ReadState): void {

@@ -38,13 +38,13 @@ const NO_PAYLOADS: readonly Uint8Array[] = [];
 function bodyProperties({ message, payloads }: PeerMessage): object {
   switch (message.kind) {
     case 'append': {
-      const { prevIndex, prevTerm, commit, round } = message;
+      const { prevIndex, prevTerm, commit, round, noPromise } = message;
       assert(payloads.length === message.entries.length, 'an append needs one payload per entry');
       const entries = message.entries.map(({ index, term, kind }, i) => {
         assert(index === prevIndex + 1 + i, 'entries must follow prevIndex contiguously');
         return { term, kind: ENTRY_KINDS.indexOf(kind), payload: payloads[i] };
       });
-      return { prevIndex, prevTerm, entries, commit, round };
+      return { prevIndex, prevTerm, entries, commit, round, noPromise };
     }
     case 'append-reply': {
       const { result, round } = message;
@@ -109,8 +109,19 @@ function bodyFrom(wire: WireMessage): Message {
         size: entry.payload.length,
       }));
       const commit = logIndex(body.commit);
-      const { round } = body;
-      return { kind: 'append', from, to, term, prevIndex, prevTerm, entries, commit, round };
+      const { round, noPromise } = body;
+      return {
+        kind: 'append',
+        from,
+        to,
+        term,
+        prevIndex,
+        prevTerm,
+        entries,
+        commit,
+        round,
+        noPromise,
+      };
     }
     case 'appendReply': {
       const body = wire.appendReply as rkv.raft.AppendReply;
@@ -118,8 +129,8 @@ function bodyFrom(wire: WireMessage): Message {
       return { kind: 'append-reply', from, to, term, result, round: body.round };
     }
     case 'heartbeat': {
-      const { commit, round } = wire.heartbeat as rkv.raft.Heartbeat;
-      return { kind: 'heartbeat', from, to, term, commit: logIndex(commit), round };
+      const { commit, round, noPromise } = wire.heartbeat as rkv.raft.Heartbeat;
+      return { kind: 'heartbeat', from, to, term, commit: logIndex(commit), round, noPromise };
     }
     case 'heartbeatReply':
       return { kind: 'heartbeat-reply', from, to, term, round: wire.heartbeatReply!.round! };

@@ -45,7 +45,7 @@ export function deviations(configuration: Configuration): string[] {
     found.push(`${votersPerShard.join(' or ')} voters per shard instead of 3`);
   if (engines.some((engine) => engine !== 'level')) found.push(`engine ${engines.join(', ')}`);
   if (!sync) found.push('sync is off');
-  if (leaderLeases === 'off') found.push('leader leases are off');
+  if (leaderLeases === 'on') found.push('leader leases are on');
   if (health !== 'ok') found.push(`health is ${health}`);
   return found;
 }

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import type { ClusterContext } from '../../../src/cluster/context.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
@@ -23,6 +23,7 @@ let routed: CommandRequest[];
 /** The handlers of the nodes that invalidations reach. */
 let reachable: Map<number, (request: unknown) => unknown>;
 let store: 'up' | 'down' | 'slow';
+let usesLeases: boolean;
 let delayed: (() => void)[];
 
 const router: Router = {
@@ -55,7 +56,7 @@ function startNode(node: number) {
       return async (to: number, request: unknown) => reachable.get(to)?.(request);
     },
   } as unknown as Messenger;
-  const routing = { clock, clusterNow: () => keyspace.now };
+  const routing = { clock, clusterNow: () => keyspace.now, usesLeases: () => usesLeases };
   const cache = new ScriptRouter(router, routing, clusterInvalidation(cluster, messenger));
   const call = (name: string, ...args: Token[]) =>
     new Promise((resolve) => {
@@ -81,7 +82,8 @@ let b: ReturnType<typeof startNode>;
 const fetchCount = () => routed.filter(({ name }) => name === FETCH_FUNCTIONS).length;
 
 beforeEach(async () => {
-  clock = manualClock();
+  clock = manualClock(undefined, (run) => void setImmediate().then(run));
+  usesLeases = true;
   [keyspace, routed, reachable, store, delayed] = [new MemoryKeyspace(), [], new Map(), 'up', []];
   [a, b] = [startNode(1), startNode(2)];
   await a.load(1);
@@ -119,6 +121,53 @@ it('acknowledges a change only after the lease of an unreachable node has ended'
   expect(await afterChange).toBe('NO_LEADER');
   store = 'up';
   expect(await b.fcall()).toBe(2);
+});
+
+describe('without leases', () => {
+  beforeEach(() => {
+    usesLeases = false;
+  });
+
+  it('shares a read among the calls that arrive together', async () => {
+    expect([...(await Promise.all([b.fcall(), b.fcall()])), fetchCount()]).toEqual([1, 1, 1]);
+  });
+
+  it('sees a change that no invalidation has announced, although no time has passed', async () => {
+    expect(await b.fcall()).toBe(1);
+    store = 'slow';
+    const early = b.fcall();
+    await setImmediate();
+    reachable.set(2, () => []);
+    await a.load(2);
+    store = 'up';
+    expect(await b.fcall()).toBe(2);
+    delayed[0]!();
+    expect(await early).toBe(1);
+  });
+
+  it('transfers a library once, even if the reads always overlap', async () => {
+    store = 'slow';
+    const startCall = async () => {
+      void b.fcall();
+      await setImmediate();
+    };
+    await startCall();
+    await startCall();
+    delayed[0]!();
+    await startCall();
+    const fetches = routed.filter(({ name }) => name === FETCH_FUNCTIONS);
+    expect(fetches.map(({ args }) => `${args[0]}` === '0')).toEqual([true, true, false]);
+  });
+
+  it('does not fail a call at the deadline of another', async () => {
+    store = 'down';
+    const first = b.fcall();
+    clock.advance(1);
+    const second = b.fcall();
+    expect(await first).toBe('NO_LEADER');
+    store = 'up';
+    expect(await second).toBe(1);
+  });
 });
 
 it.each([

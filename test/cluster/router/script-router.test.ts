@@ -65,6 +65,7 @@ const newCache = (): ScriptRouter =>
     {
       clock: { ...systemClock, monotonic: () => Number(keyspace.now) as MonoMs },
       clusterNow: () => keyspace.now,
+      usesLeases: () => false,
     },
     isolated,
   );
@@ -209,7 +210,11 @@ it("keeps a user's stored scripts when others, with similar names, load too many
 it("keeps a user's cached scripts when others fill the node, and bounds the total", () => {
   const node = new ScriptRouter(
     { execute: ({ work }, done) => done(nameOf(work) === FETCH_SCRIPTS ? [0, []] : [0]) },
-    { clock: { ...systemClock, monotonic: () => 0 as MonoMs }, clusterNow: () => keyspace.now },
+    {
+      clock: { ...systemClock, monotonic: () => 0 as MonoMs },
+      clusterNow: () => keyspace.now,
+      usesLeases: () => false,
+    },
     isolated,
   );
   const isCached = (user: string, script: string) =>

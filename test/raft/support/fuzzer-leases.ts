@@ -23,7 +23,7 @@ export class Leases {
   onMessage(message: Message): void {
     if (message.kind !== 'heartbeat' && message.kind !== 'append') return;
     const round = `${message.to}/${message.term}/${message.round}`;
-    if (message.round === 0 || this.#receivedRounds.has(round)) return;
+    if (message.noPromise || message.round === 0 || this.#receivedRounds.has(round)) return;
     this.#receivedRounds.add(round);
     this.#promisedUntil.set(message.to, this.now + this.#steps);
   }
@@ -32,9 +32,12 @@ export class Leases {
     return this.now < (this.#promisedUntil.get(replica) ?? 0);
   }
 
-  onReadStarted(raft: Raft, context: number): void {
+  /** Returns whether the read is for a lease. A third are not, as if the setting kept changing. */
+  onReadStarted(raft: Raft, context: number): boolean {
     const term = raft.leaseIndex()?.term;
-    if (term !== undefined) this.#requested.set(context, { term, until: this.now + this.#steps });
+    if (term === undefined || context % 3 === 0) return false;
+    this.#requested.set(context, { term, until: this.now + this.#steps });
+    return true;
   }
 
   onReadFinished({ context, outcome }: ReadState): void {

@@ -237,8 +237,7 @@ export class Fuzzer {
   #read(raft: Raft): void {
     if (!this.#roll(300)) return;
     const context = this.#checker.newRead();
-    this.#leases.onReadStarted(raft, context);
-    raft.readIndex(context);
+    raft.readIndex(context, this.#leases.onReadStarted(raft, context));
   }
 
   /** Flushes the state machine and compacts the log to a random applied index. */

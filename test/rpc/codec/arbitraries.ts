@@ -54,7 +54,13 @@ export const anyPlain: fc.Arbitrary<Message> = fc.oneof(
     ),
     round: anyCount,
   }),
-  fc.record({ ...head, kind: literal('heartbeat'), commit: anyIndex, round: anyCount }),
+  fc.record({
+    ...head,
+    kind: literal('heartbeat'),
+    commit: anyIndex,
+    round: anyCount,
+    noPromise: fc.boolean(),
+  }),
   fc.record({ ...head, kind: literal('heartbeat-reply'), round: anyCount }),
   fc.record({ ...head, kind: literal('read-index'), context: anyCount }),
   fc.record({ ...head, kind: literal('read-index-reply'), context: anyCount, index: anyIndex }),
@@ -81,6 +87,7 @@ export const anyAppend: fc.Arbitrary<PeerMessage> = fc
     prevTerm: anyTerm,
     commit: anyIndex,
     round: anyCount,
+    noPromise: fc.boolean(),
     list: anyEntries,
   })
   .map(({ group, list, ...rest }) => ({

@@ -159,6 +159,7 @@ export const heartbeat = (group: number, commit: number, to = 2): PeerMessage =>
     term: term(1),
     commit: logIndex(commit),
     round: 0,
+    noPromise: false,
   },
   payloads: [],
 });
@@ -180,6 +181,7 @@ export const append = (group: number, prev: number, sizes: readonly number[]): P
     })),
     commit: logIndex(0),
     round: 0,
+    noPromise: false,
   },
   payloads: sizes.map((size, i) => Buffer.alloc(size, prev + i)),
 });

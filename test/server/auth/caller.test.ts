@@ -297,7 +297,11 @@ describe('scope', () => {
   const keyspace = new MemoryKeyspace();
   const router = new ScriptRouter(
     { execute: ({ work }, done) => done(keyspace.execute(work)) },
-    { clock: { ...systemClock, monotonic: () => 0 as MonoMs }, clusterNow: () => keyspace.now },
+    {
+      clock: { ...systemClock, monotonic: () => 0 as MonoMs },
+      clusterNow: () => keyspace.now,
+      usesLeases: () => false,
+    },
     () => async () => undefined,
   );
   function run(caller: Caller, ...tokens: [string, ...string[]]) {

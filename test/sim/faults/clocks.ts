@@ -1,10 +1,10 @@
 /**
- * Clock faults: wall clock jumps and drift. Only one wall clock is wrong at a time, except in
- * five-node clusters. There, two clocks of a reachable majority of three may be ahead, which
- * advances cluster time by at most the smaller offset.
+ * Clock faults: wall clock jumps, drift, and machines that freeze together with their clocks. Only a
+ * minority of the wall clocks is wrong at a time: one, or two of five.
  */
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
+import type { Process } from '../world/process.js';
 import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 
@@ -28,10 +28,22 @@ function correctClocks(cluster: Cluster, nodes: readonly SimNode[]): void {
   correctedAt.set(cluster, cluster.timeline.now);
 }
 
+/** Pauses a process together with its clocks, as a hypervisor does. Returns a function that resumes it. */
+export function freeze(process: Process): () => void {
+  const frozenAt = process.timeline.now;
+  process.pause(/* stopsClock */ true);
+  return () => {
+    process.hardwareClock.wallOffset -= process.timeline.now - frozenAt;
+    process.resume(true);
+  };
+}
+
+/** For how long a thawed node hears nothing from its peers. */
+const LATE_MESSAGES_MS = 200;
 const POLL_MS = 100;
 
 /**
- * Tracks how far cluster time lags after a full outage. If one of the first two clocks sampled is
+ * Tracks how far cluster time lags after a full outage. If one of the first clocks sampled is
  * hours behind, the length of the outage is unknown and cluster time resumes from the last write.
  * Keys may expire that much later.
  */
@@ -107,14 +119,12 @@ export const CLOCK_FAULTS: readonly Fault[] = [
       if (cluster.nodes.length < 5 || pickNodeToSkew(cluster, rng) === null) return null;
       const first = rng.below(5);
       const second = (first + 1 + rng.below(4)) % 5;
-      const jumps = [first, second].map((at) => {
+      for (const at of [first, second]) {
         const jump = rng.pick([-7_200_000, -20_000, -2_000, 2_000, 20_000, 60_000]);
         const node = cluster.nodes[at];
         if (node !== undefined) node.hardwareClock.wallOffset += jump;
         cluster.timeline.log(`the wall clock of node ${at + 1} jumps by ${jump} ms`);
-        return jump;
-      });
-      cluster.clocksLeadMs = Math.max(cluster.clocksLeadMs, Math.min(...jumps));
+      }
       return () => correctClocks(cluster, cluster.nodes);
     },
   },
@@ -138,6 +148,45 @@ export const CLOCK_FAULTS: readonly Fault[] = [
         });
       }
       return () => correctClocks(cluster, [node]);
+    },
+  },
+  {
+    // A lease cannot survive this, so only the seeds without leases get it.
+    kind: 'leader frozen with its clocks',
+    weight: 4,
+    focus: 'reads',
+    durationMs: [500, 3_000],
+    inject(cluster, rng) {
+      const { network, timeline, plan } = cluster;
+      const leaders = cluster.nodes.filter(
+        ({ up, paused, running }) =>
+          up &&
+          !paused &&
+          [...(running?.raftStore?.replicas.values() ?? [])].some(({ isLeader }) => isLeader),
+      );
+      if (plan.options.leaderLeases === 'on' || leaders.length === 0) return null;
+      if (pickNodeToSkew(cluster, rng) === null) return null;
+      const node = rng.pick(leaders);
+      timeline.log(`node ${node.id} is frozen together with its clocks`);
+      // No other wall clock may go wrong until this one has been corrected.
+      correctedAt.set(cluster, Infinity);
+      const frozenAt = timeline.now;
+      const thaw = freeze(node.running!.process);
+      // The node must meet its clients before it hears of its successor.
+      const peers = cluster.nodes.filter(
+        (peer) => peer !== node && !network.wire(peer.id, node.id).cut,
+      );
+      for (const { id } of peers) network.cut(id, node.id);
+      return () => {
+        timeline.log(`node ${node.id} thaws`);
+        thaw();
+        // If it still leads, the expiry times that it assigns are early by the length of the freeze.
+        cluster.clocksLeadMs += timeline.now - frozenAt;
+        timeline.after(LATE_MESSAGES_MS, null, 'late messages', () => {
+          for (const { id } of peers) network.heal(id, node.id);
+          correctClocks(cluster, [node]);
+        });
+      };
     },
   },
   {

@@ -47,6 +47,8 @@ export const LEASE_FAULTS: readonly Fault[] = [
     weight: 2,
     durationMs: [50, 3_000],
     inject(cluster) {
+      // The other seeds freeze leaders together with their clocks.
+      if (cluster.plan.options.leaderLeases !== 'on') return null;
       const set = (value: string): boolean =>
         proposeMetaCommand(cluster, {
           op: 'change-settings',

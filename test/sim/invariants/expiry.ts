@@ -1,7 +1,7 @@
 /**
  * A key or field exists until it expires, within a tolerance, and an expired or overwritten value
  * never reappears. The tolerance covers cluster time slewing (10%), the clock difference between
- * successive leaders (`EARLY_MS`), and any offset of the majority of clocks.
+ * successive leaders (`EARLY_MS`), and the time that a frozen leader's clocks have missed.
  */
 import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
@@ -82,7 +82,7 @@ export class Expiry implements Invariant {
   /**
    * Checks the history so far.
    *
-   * @param leadMs - How far a majority of clocks may have been ahead.
+   * @param leadMs - How far the other clocks may have been ahead of a frozen leader's.
    * @param lagMs - How far cluster time may have lagged.
    */
   check(leadMs = 0, lagMs = 0): void {

@@ -1,7 +1,4 @@
-/**
- * The rules of leader leases (docs/internals/raft.md#leader-leases). Node 1 holds the lease, and
- * must never serve a stale read.
- */
+/** Reads with and without leader leases. Node 1 leads at first, and must never serve a stale read. */
 
 import { describe, expect, it, vi } from 'vitest';
 import { LEASE } from '../../../src/api/request.js';
@@ -11,6 +8,7 @@ import { PROMISE_MS } from '../../../src/raftstore/vote-promises.js';
 import { type GroupId, groupId, type Term } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import type { RespValue } from '../../redis/support/resp-value.js';
+import { freeze } from '../faults/clocks.js';
 import { proposeMetaCommand, requestJob, requestMerge } from '../jobs.js';
 import { openRedisPort } from '../node/redis-port.js';
 import { type Attempt, command, replyText } from './client.js';
@@ -22,13 +20,16 @@ const SHARD = groupId(1);
 const OTHER = groupId(2);
 
 /** Opens a cluster in which node 1 leads, and `k` is 'one'. */
-async function open(config: ScenarioOptions = {}): Promise<Scenario> {
+async function openWithDefaults(config: ScenarioOptions = {}): Promise<Scenario> {
   const scenario = await Scenario.open({ ...config, options: { tickMs: 50, ...config.options } });
   await scenario.makeLeader(1);
   await scenario.set('k', 'one');
   await scenario.converge();
   return scenario;
 }
+
+const open = (config: ScenarioOptions = {}): Promise<Scenario> =>
+  openWithDefaults({ ...config, options: { leaderLeases: 'on', ...config.options } });
 
 const replicaOn = (scenario: Scenario, id: number, group = SHARD): Replica | undefined =>
   scenario.node(id).running?.raftStore?.replicas.get(group);
@@ -329,6 +330,112 @@ function connectToNode1(scenario: Scenario) {
   return { replies, send, call };
 }
 
+describe('by default', () => {
+  const library = (version: number) =>
+    `#!lua name=lib\nredis.register_function{function_name='version', flags={'no-writes'}, callback=function() return ${version} end}`;
+
+  /** The last packet of each session is sent after the freeze. With two shards, `{a}` and `{b}` are apart. */
+  const READS = [
+    ['GET k'],
+    ['MGET {a} {b}'],
+    ['SCAN 0'],
+    ['DBSIZE'],
+    ['EVAL "return redis.call(\'get\', KEYS[1])" 1 k'],
+    ['EVAL_RO "return redis.call(\'get\', KEYS[1])" 1 k'],
+    ['LPOP queue'],
+    ['FT.SEARCH index *'],
+    ['FT._LIST'],
+    ['WATCH k', 'GET k'],
+    ['MULTI; GET k', 'EXEC'],
+    ['FCALL_RO version 0', 'FCALL_RO version 0'],
+  ];
+
+  /** Returns the reads that node 1 answers after it was frozen together with its clocks, and replaced. */
+  async function answeredAfterFreeze(scenario: Scenario, idleMs: number): Promise<string[]> {
+    await scenario.execute(command('function|load', library(1)));
+    await connectToNode1(scenario).call('FT.CREATE index PREFIX 1 doc: SCHEMA n NUMERIC');
+    await scenario.advance(2_000);
+    const connections = READS.map(() => connectToNode1(scenario));
+    for (const [i, packets] of READS.entries())
+      for (const packet of packets.slice(0, -1)) await connections[i]!.call(packet);
+    await scenario.makeLeader(1);
+    for (const key of ['{a}', '{b}']) await scenario.get(key, scenario.node(1));
+    await scenario.advance(idleMs);
+    expect(replicaOn(scenario, 1)!.view().quiesced).toBe(idleMs > 0);
+    await replaceWhilePaused(scenario, 'monotonic', 'wall');
+    for (const [i, packets] of READS.entries()) connections[i]!.send(packets.at(-1)!);
+    await scenario.advance(100);
+    const isAnswered = (_: unknown, i: number) =>
+      connections[i]!.replies.some(({ kind }) => kind !== 'error');
+    return READS.filter(isAnswered).map((packets) => packets.join('; '));
+  }
+
+  const options = { shards: 2, balanceMs: 0, digestEveryMs: 60_000 };
+
+  it.each([
+    ['busy', 0],
+    ['quiesced', 7_000],
+  ])('a %s leader that was frozen together with its clocks answers no read', async (_, idleMs) => {
+    expect(await answeredAfterFreeze(await openWithDefaults({ options }), idleMs)).toEqual([]);
+  });
+
+  it('which it does with leases on', async () => {
+    expect(await answeredAfterFreeze(await open({ options }), 0)).toEqual(
+      expect.arrayContaining(['GET k', 'MGET {a} {b}', 'LPOP queue', 'WATCH k; GET k']),
+    );
+  });
+
+  it.each([
+    ['runs no replaced function', openWithDefaults, '2'],
+    ['does with leases on', open, '1'],
+  ])('a follower that was frozen together with its clocks %s', async (_, openCluster, version) => {
+    const scenario = await openCluster();
+    const call = () => scenario.execute(command('fcall_ro', 'version', '0'), scenario.node(3));
+    await scenario.execute(command('function|load', library(1)));
+    expect(await call()).toBe('1');
+    const thaw = freeze(scenario.node(3).running!.process);
+    scenario.isolate(3);
+    await scenario.execute(command('function|load', 'replace', library(2)));
+    thaw();
+    const result = call();
+    scenario.reconnect(3);
+    expect(await result).toBe(version);
+  });
+
+  it('failover waits for no promise', () =>
+    forEachSeed(3, async (seed) => {
+      const scenario = await openWithDefaults({ seed });
+      expect(await acquireLease(scenario)).toBe(false);
+      const readAt = scenario.cluster.timeline.now;
+      scenario.kill(1);
+      await scenario.until('a successor leads', () =>
+        [2, 3].some((id) => replicaOn(scenario, id)!.isLeader),
+      );
+      expect(scenario.cluster.timeline.now - readAt).toBeLessThan(PROMISE_MS - 50);
+    }));
+
+  it('leases that are turned on rest on promises, whatever the followers have applied', async () => {
+    const scenario = await openWithDefaults();
+    await scenario.get('k', scenario.node(1));
+    // Only the leader knows of the change.
+    const { liveOptions } = scenario.node(1).running!.grpc!.admin.settings;
+    liveOptions.apply(new Map([['leaderLeases', 'on']]));
+    expect(await acquireLease(scenario)).toBe(true);
+    cutOff(scenario, 2, 3);
+    await replaceLeader(scenario);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('a cluster that has turned leases on keeps them through a restart', async () => {
+    const scenario = await openWithDefaults();
+    await setLeases(scenario, 'on');
+    for (const id of [1, 2, 3]) scenario.kill(id);
+    await scenario.start(1, 2, 3);
+    await scenario.makeLeader(1);
+    expect(await acquireLease(scenario)).toBe(true);
+  });
+});
+
 describe('after WATCH', () => {
   /** With two shards, the tag `{b}` is in the first and `{a}` in the second. */
   const TWO_SHARDS = { options: { shards: 2 } };
@@ -451,7 +558,7 @@ describe('after WATCH', () => {
 });
 
 describe('leases', () => {
-  it('are on at a node that joins a new cluster, to which the shard moves', async () => {
+  it('work at a node that joins a new cluster, to which the shard moves', async () => {
     const scenario = await open();
     await scenario.addNode();
     await scenario.advance(2000);

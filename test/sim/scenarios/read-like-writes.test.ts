@@ -23,9 +23,9 @@ const script = (body: string, key = 'k'): Line => ['EVAL', body, '1', key];
 const READ_K = script("return redis.call('get', KEYS[1])");
 const POP: Line = ['RPOP', 'queue'];
 
-/** Opens a cluster in which `k` is 'one'. */
+/** Opens a cluster with leases, in which `k` is 'one'. */
 async function open(options: ScenarioOptions['options'] = {}): Promise<Scenario> {
-  const scenario = await Scenario.open({ options: { tickMs: 50, ...options } });
+  const scenario = await Scenario.open({ options: { tickMs: 50, leaderLeases: 'on', ...options } });
   await scenario.makeLeader(1);
   await scenario.set('k', 'one');
   await scenario.converge();

@@ -26,6 +26,10 @@ export class Process implements Owner, Clock {
   alive = true;
   onDeath: (reason: string) => void = () => undefined;
   #paused = false;
+  /** When the monotonic clock stopped, in simulated time. Null while it runs. */
+  #stoppedAt: number | null = null;
+  /** The total length of its earlier stops. */
+  #stoppedMs = 0;
   #backlog: SimEvent[] = [];
   #deferred: (() => void)[] = [];
   #deferScheduled = false;
@@ -64,7 +68,8 @@ export class Process implements Owner, Clock {
 
   monotonic(): MonoMs {
     const { now } = this.timeline;
-    this.#monotonic += (now - this.#lastReadAt) * this.hardwareClock.rate;
+    if (this.#stoppedAt === null)
+      this.#monotonic += (now - this.#lastReadAt) * this.hardwareClock.rate;
     this.#lastReadAt = now;
     return this.#monotonic as MonoMs;
   }
@@ -80,7 +85,20 @@ export class Process implements Owner, Clock {
 
   after(ms: number, run: () => void): Timer {
     if (!this.alive) return { cancel: () => undefined };
-    const event = this.timeline.after(ms / this.hardwareClock.rate, this, 'timer', run);
+    const { timeline } = this;
+    const delayMs = ms / this.hardwareClock.rate;
+    const dueAt = timeline.now + delayMs - this.#stoppedMs;
+    let stoppedMs = this.#stoppedMs;
+    const fire = (): void => {
+      if (stoppedMs === this.#stoppedMs) {
+        run();
+        return;
+      }
+      // The clock has stood still meanwhile, which postpones the timer.
+      stoppedMs = this.#stoppedMs;
+      event = timeline.after(Math.max(0, dueAt + stoppedMs - timeline.now), this, 'timer', fire);
+    };
+    let event = timeline.after(delayMs, this, 'timer', fire);
     return {
       cancel: () => {
         event.run = null;
@@ -106,7 +124,12 @@ export class Process implements Owner, Clock {
     return this.#paused;
   }
 
-  pause(): void {
+  /** @param stopsClock - The monotonic clock and the timers do not count the pause. */
+  pause(stopsClock = false): void {
+    if (stopsClock) {
+      this.monotonic();
+      this.#stoppedAt ??= this.timeline.now;
+    }
     this.#paused = true;
   }
 
@@ -114,6 +137,11 @@ export class Process implements Owner, Clock {
   resume(polling = false): void {
     if (!this.#paused) return;
     this.#paused = false;
+    if (this.#stoppedAt !== null) {
+      this.monotonic();
+      this.#stoppedMs += this.timeline.now - this.#stoppedAt;
+      this.#stoppedAt = null;
+    }
     const isTimer = ({ kind }: SimEvent): boolean => polling && kind === 'timer';
     const timers = this.#backlog.filter(isTimer);
     const backlog = [...this.#backlog.filter((event) => !isTimer(event)), ...timers];

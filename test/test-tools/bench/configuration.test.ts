@@ -8,7 +8,7 @@ const DEFAULT: Configuration = {
   leadersPerNode: [4, 0, 0],
   engines: ['level'],
   sync: true,
-  leaderLeases: 'on',
+  leaderLeases: 'off',
   health: 'ok',
   options: {},
 };

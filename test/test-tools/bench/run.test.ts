@@ -53,7 +53,7 @@ function fakeStatus(nodes: number, sync = true): ClusterStatus {
 function fakeClient(target: MemoryTarget, status = fakeStatus(3)): Client {
   return {
     submit: target.submit.bind(target),
-    admin: { status: async () => status, options: async () => ({ leaderLeases: 'on' }) },
+    admin: { status: async () => status, options: async () => ({ leaderLeases: 'off' }) },
   } as unknown as Client;
 }
 
