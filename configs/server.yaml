@@ -17,6 +17,8 @@ listenPeer: '127.0.0.1:7413'
 # adminPasswordFile: admin-password
 # Or, on a trusted network:
 # insecureListen: true
+# Without TLS, a cluster with users and several nodes needs the same secret on each node.
+# peerSecretFile: peer-secret
 # Addresses that clients and peers connect to. Required when listening on 0.0.0.0.
 # advertiseGrpc: 'db1.example.net:7410'
 # advertisePeer: 'db1.example.net:7413'

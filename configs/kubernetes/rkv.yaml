@@ -2,7 +2,7 @@
 # Three nodes in the namespace rkv. Create the Secrets first; see docs/guide/kubernetes.md.
 ---
 # Source: rkv/templates/network-policy.yaml
-# The peer port bypasses access control, so only the nodes may reach it.
+# Policies add up, so a rule that admitted every source would override a namespace that denies by default.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -27,6 +27,14 @@ spec:
               app.kubernetes.io/instance: "rkv"
               app.kubernetes.io/component: node
     - ports: [{ port: 7410 }, { port: 7411 }, { port: 7412 }, { port: 7414 }, { port: 7415 }]
+      from:
+        # The chart's jobs, and the CLI in the nodes' pods.
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: rkv
+              app.kubernetes.io/instance: "rkv"
+        - podSelector:
+            matchLabels: { rkv-client: "true" }
 ---
 # Source: rkv/templates/disruption-budget.yaml
 apiVersion: policy/v1

@@ -11,7 +11,7 @@ image:
 imagePullSecrets: []
 
 # Options from configs/reference.yaml, such as `logLevel: debug`. A change restarts one pod at a time.
-# The chart rejects those that it sets itself: identity, addresses, the data directory and TLS files.
+# The chart rejects those that it sets itself: identity, addresses, the data directory and credentials.
 # A value from `rkv config set` overrides the one here until `rkv config reset`.
 config: {}
 
@@ -24,6 +24,9 @@ tls:
 auth:
   # A Secret with the `password` of the user `admin`. Defaults to NAME-admin.
   secretName: ""
+  # Without TLS: a Secret with the `secret` that nodes prove to each other. By default the chart creates
+  # NAME-peer. Tools that use `helm template`, such as Argo CD, need one of your own.
+  peerSecretName: ""
 
 zones:
   # Spreads pods and replicas over zones. Pods stay pending unless machines have the label below.
@@ -56,8 +59,8 @@ service:
 # Admits only the nodes to the peer port, if the cluster's network plugin enforces policies.
 networkPolicy:
   enabled: true
-  # Who may use the other ports, as the `from` of an ingress rule. Include Prometheus. Empty admits
-  # everyone, even in a namespace that denies by default.
+  # The other ports admit this namespace's pods that have the label `NAME-client: "true"`, and these
+  # sources, written as the `from` of an ingress rule. Include Prometheus, and clients of a load balancer.
   clients: []
 
 backup:

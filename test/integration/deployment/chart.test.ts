@@ -62,7 +62,7 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
     ]);
   });
 
-  it('admits only nodes to the peer port, and everyone to the others', async () => {
+  it('admits only nodes to the peer port, and only labeled pods to the others', async () => {
     const { metadata, spec } = await podTemplate();
     const ports: { name: string; containerPort: number }[] = spec.containers[0].ports;
     const select = (isPeer: boolean) =>
@@ -70,22 +70,36 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
         .filter(({ name }) => (name === 'peer') === isPeer)
         .map(({ containerPort }) => ({ port: containerPort }));
     const podSelector = { matchLabels: metadata.labels };
+    const { labels } = (await find('Job', 'rkv-drain')).spec.template.metadata;
+    const from = [labels, { 'rkv-client': 'true' }].map((matchLabels) => ({ podSelector: { matchLabels } }));
     expect((await find('NetworkPolicy', 'rkv')).spec).toEqual({
       podSelector,
       policyTypes: ['Ingress'],
-      ingress: [{ ports: select(true), from: [{ podSelector }] }, { ports: select(false) }],
+      ingress: [{ ports: select(true), from: [{ podSelector }] }, { ports: select(false), from }],
     });
   });
 
-  it('admits its own jobs when the clients are restricted', async () => {
+  it('also admits the listed clients', async () => {
     const app = { podSelector: { matchLabels: { app: 'shop' } } };
     const policy = await find(
       'NetworkPolicy',
       'rkv',
       `--set-json=networkPolicy.clients=${JSON.stringify([app])}`,
     );
-    const { labels } = (await find('Job', 'rkv-drain')).spec.template.metadata;
-    expect(policy.spec.ingress[1].from).toEqual([{ podSelector: { matchLabels: labels } }, app]);
+    expect(policy.spec.ingress[1].from.slice(2)).toEqual([app]);
+  });
+
+  it('gives nodes without TLS a peer secret, and no other pod', async () => {
+    const objects = await render('--set', `${EVERYTHING},tls.enabled=false`);
+    const [secret, nodes, ...others] = objects.filter((item) => JSON.stringify(item).includes('rkv-peer'));
+    expect([secret.kind, secret.immutable, nodes.kind, others]).toEqual(['Secret', true, 'StatefulSet', []]);
+    expect(atob(secret.data.secret)).toMatch(/^\w{48}$/);
+    const { containers, volumes } = nodes.spec.template.spec;
+    expect(containers[0].env).toContainEqual({ name: 'RKV_PEER_SECRET_FILE', value: '/etc/rkv/peer-secret' });
+    expect(volumes[0].projected.sources).toContainEqual({
+      secret: { name: 'rkv-peer', items: [{ key: 'secret', path: 'peer-secret' }] },
+    });
+    expect(await find('Secret', 'rkv-peer', '--set=tls.enabled=false,auth.peerSecretName=own')).toBeUndefined();
   });
 
   it('has the alerts of configs/monitoring (npm run gen docs)', async () => {

@@ -20,6 +20,10 @@
 {{ .Values.auth.secretName | default (printf "%s-admin" (include "rkv.name" .)) }}
 {{- end }}
 
+{{- define "rkv.peerSecret" -}}
+{{ .Values.auth.peerSecretName | default (printf "%s-peer" (include "rkv.name" .)) }}
+{{- end }}
+
 {{- define "rkv.backupSecret" -}}
 {{ .Values.backup.secretName | default (printf "%s-backup" (include "rkv.name" .)) }}
 {{- end }}

@@ -1,5 +1,12 @@
 {{- if .Values.networkPolicy.enabled -}}
-# The peer port bypasses access control, so only the nodes may reach it.
+{{- $name := include "rkv.name" . }}
+{{- $existing := lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace $name }}
+{{- range dig "spec" "ingress" list $existing }}
+{{- if not (or .from $.Values.networkPolicy.clients) }}
+{{- fail "the installed NetworkPolicy admits everyone, and this upgrade would cut off its clients; list them in networkPolicy.clients" }}
+{{- end }}
+{{- end -}}
+# Policies add up, so a rule that admitted every source would override a namespace that denies by default.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -16,12 +23,14 @@ spec:
             matchLabels:
               {{- include "rkv.selector" . | nindent 14 }}
     - ports: [{ port: 7410 }, { port: 7411 }, { port: 7412 }, { port: 7414 }, { port: 7415 }]
-      {{- with .Values.networkPolicy.clients }}
       from:
         # The chart's jobs, and the CLI in the nodes' pods.
         - podSelector:
             matchLabels:
-              {{- include "rkv.labels" $ | nindent 14 }}
+              {{- include "rkv.labels" . | nindent 14 }}
+        - podSelector:
+            matchLabels: { {{ $name }}-client: "true" }
+        {{- with .Values.networkPolicy.clients }}
         {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- end }}
 {{- end }}

@@ -142,6 +142,7 @@ spec:
             - { name: RKV_TLS_KEY_FILE, value: /etc/rkv/tls.key }
             {{- else }}
             - { name: RKV_INSECURE_LISTEN, value: "true" }
+            - { name: RKV_PEER_SECRET_FILE, value: /etc/rkv/peer-secret }
             {{- end }}
             {{- $host := printf "%s.%s" $name .Release.Namespace }}
             - name: RKV_HTTP_ALLOWED_HOSTS
@@ -174,6 +175,10 @@ spec:
               - secret:
                   name: {{ include "rkv.tlsSecret" . }}
                   items: [{ key: tls.crt, path: tls.crt }, { key: tls.key, path: tls.key }]
+              {{- else }}
+              - secret:
+                  name: {{ include "rkv.peerSecret" . }}
+                  items: [{ key: secret, path: peer-secret }]
               {{- end }}
         {{- if .Values.zones.enabled }}
         - { name: zone, emptyDir: {} }
