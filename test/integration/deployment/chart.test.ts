@@ -71,11 +71,16 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
         .map(({ containerPort }) => ({ port: containerPort }));
     const podSelector = { matchLabels: metadata.labels };
     const { labels } = (await find('Job', 'rkv-drain')).spec.template.metadata;
-    const from = [labels, { 'rkv-client': 'true' }].map((matchLabels) => ({ podSelector: { matchLabels } }));
+    const from = [labels, { 'rkv-client': 'true' }].map((matchLabels) => ({
+      podSelector: { matchLabels },
+    }));
     expect((await find('NetworkPolicy', 'rkv')).spec).toEqual({
       podSelector,
       policyTypes: ['Ingress'],
-      ingress: [{ ports: select(true), from: [{ podSelector }] }, { ports: select(false), from }],
+      ingress: [
+        { ports: select(true), from: [{ podSelector }] },
+        { ports: select(false), from },
+      ],
     });
   });
 
@@ -91,15 +96,27 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
 
   it('gives nodes without TLS a peer secret, and no other pod', async () => {
     const objects = await render('--set', `${EVERYTHING},tls.enabled=false`);
-    const [secret, nodes, ...others] = objects.filter((item) => JSON.stringify(item).includes('rkv-peer'));
-    expect([secret.kind, secret.immutable, nodes.kind, others]).toEqual(['Secret', true, 'StatefulSet', []]);
+    const [secret, nodes, ...others] = objects.filter((item) =>
+      JSON.stringify(item).includes('rkv-peer'),
+    );
+    expect([secret.kind, secret.immutable, nodes.kind, others]).toEqual([
+      'Secret',
+      true,
+      'StatefulSet',
+      [],
+    ]);
     expect(atob(secret.data.secret)).toMatch(/^\w{48}$/);
     const { containers, volumes } = nodes.spec.template.spec;
-    expect(containers[0].env).toContainEqual({ name: 'RKV_PEER_SECRET_FILE', value: '/etc/rkv/peer-secret' });
+    expect(containers[0].env).toContainEqual({
+      name: 'RKV_PEER_SECRET_FILE',
+      value: '/etc/rkv/peer-secret',
+    });
     expect(volumes[0].projected.sources).toContainEqual({
       secret: { name: 'rkv-peer', items: [{ key: 'secret', path: 'peer-secret' }] },
     });
-    expect(await find('Secret', 'rkv-peer', '--set=tls.enabled=false,auth.peerSecretName=own')).toBeUndefined();
+    expect(
+      await find('Secret', 'rkv-peer', '--set=tls.enabled=false,auth.peerSecretName=own'),
+    ).toBeUndefined();
   });
 
   it('has the alerts of configs/monitoring (npm run gen docs)', async () => {
