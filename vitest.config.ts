@@ -57,9 +57,8 @@ const LOAD = ['test/load/**/*.test.ts'];
 
 /**
  * Stress tests, tests at extreme sizes, and further variants of a test that runs before a merge. Every
- * feature keeps an end-to-end test without this tag. No mutant and no entry of
- * docs/internals/safety-bugs.md may depend on a tagged test, and tests of durability and
- * linearizability do not belong here.
+ * feature keeps an end-to-end test without this tag. No mutant may depend on a tagged test. Tests of
+ * durability and linearizability, and regression tests of safety bugs, do not belong here.
  */
 const NIGHTLY = { name: 'nightly', description: 'Runs every night, and not before a merge.' };
 

@@ -68,7 +68,10 @@ export interface StartRestoreRequest {
   readonly wallOffsetMs: number;
 }
 
-/** The backup ID of an import: a restore that allows reads, and is loaded by commands. See ADR 42. */
+/**
+ * The backup ID of an import: a restore that allows reads, and is loaded by commands. See
+ * docs/internals/migration.md.
+ */
 export const IMPORT_BACKUP_ID = 'import';
 
 /** Exists in each database that an unfinished online restore writes to. */

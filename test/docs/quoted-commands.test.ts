@@ -20,8 +20,7 @@ function codeSnippets(markdown: string): string[] {
 
 /** Lists the snippets in which the first capture group of `pattern` fails `isValid`. */
 function findInvalid(pattern: RegExp, isValid: (captured: string) => boolean): string[] {
-  // ADRs may describe alternatives that were never built.
-  return PAGES.filter((page) => !page.startsWith('docs/adr/')).flatMap((page) =>
+  return PAGES.flatMap((page) =>
     codeSnippets(read(page)).flatMap((snippet) => {
       const captured = pattern.exec(snippet)?.[1];
       return captured === undefined || isValid(captured) ? [] : [`${page}: ${snippet}`];

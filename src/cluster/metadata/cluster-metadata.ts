@@ -298,7 +298,8 @@ export type JobPlan = { [K in JobKind]: PlanForKind<K> }[JobKind];
 
 /**
  * A job has no coordinator process that could crash: it sets the desired state of shards, their
- * leaders reconcile toward it, and their reports complete the job (ADR 12).
+ * leaders reconcile toward it, and their reports complete the job
+ * (docs/internals/sharding.md#jobs).
  */
 export type JobRecord = JobPlan & {
   readonly id: number;

@@ -1,4 +1,7 @@
-/** A node's view of the users: logins, revocation and the audit log. See ADR 25. */
+/**
+ * A node's view of the users: logins, revocation and the audit log. See
+ * docs/internals/connections.md#authorization.
+ */
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
