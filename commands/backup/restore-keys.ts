@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { MAX_USER_DATABASE } from '../../src/api/limits.js';
-import { printToStderr } from '../../src/cli/output.js';
+import { printJsonToStderr, printToStderr } from '../../src/cli/output.js';
 import {
   dryRunFlag,
   isRefusal,
@@ -110,8 +110,10 @@ export default class BackupRestoreKeys extends RestoreCommand<typeof BackupResto
     });
   }
 
-  readonly #listExisting = (key: string): void =>
-    printToStderr(this.structured ? JSON.stringify({ existing: key }) : `existing ${key}`);
+  readonly #listExisting = (key: string): void => {
+    if (this.structured) printJsonToStderr({ existing: key });
+    else printToStderr(`existing ${key}`);
+  };
 
   get #selection() {
     const { prefix = '', database = null } = this.flags;

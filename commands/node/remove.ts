@@ -1,6 +1,7 @@
 import type { ClusterStatus } from '../../src/api/status.js';
 import { idArg } from '../../src/cli/client-command.js';
 import { catchNotFound, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
+import { waitForLeaders } from '../../src/cli/shard-wait.js';
 import type { Client } from '../../src/client/client.js';
 
 export default class NodeRemove extends JobCommand<typeof NodeRemove> {
@@ -42,7 +43,9 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
     const status = await client.admin.status();
     // Send the request to another node, because the removed node exits before it can reply.
     const other = status.nodes.find(({ id, state }) => id !== node && state === 'up');
-    await client.admin.removeNode(node, other === undefined ? {} : { node: other.id });
+    const options = other === undefined ? {} : { node: other.id };
+    await client.admin.removeNode(node, options);
+    await waitForLeaders(client, [status.meta.id], options);
     return { status, notFound: null };
   }
 }

@@ -1,5 +1,6 @@
 /** Lets a command that has changed shards return only once they serve requests. */
 import { retryFor } from '../api/retry.js';
+import type { AdminOptions } from '../client/admin.js';
 import type { Client } from '../client/client.js';
 import { RkvError } from '../common/errors.js';
 import { leaderlessShards } from './status-view.js';
@@ -14,9 +15,15 @@ const POLL_MS = 50;
  * @param shards - Shard IDs, with 0 for the metadata group.
  * @throws {RkvError} `NO_LEADER`, or the last error of the status request.
  */
-export function waitForLeaders({ admin }: Client, shards: readonly number[]): Promise<void> {
+export function waitForLeaders(
+  { admin }: Client,
+  shards: readonly number[],
+  options: AdminOptions = {},
+): Promise<void> {
   const check = async (): Promise<void> => {
-    const waiting = leaderlessShards(await admin.status()).find(({ id }) => shards.includes(id));
+    const waiting = leaderlessShards(await admin.status(options)).find(({ id }) =>
+      shards.includes(id),
+    );
     if (waiting === undefined) return;
     throw new RkvError('NO_LEADER', `the change is made, but shard ${waiting.id} has no leader`, {
       shard: waiting.id,
