@@ -1,4 +1,4 @@
-/** Mutants of the rules of leader leases (ADR 47). */
+/** Mutants of the rules of leader leases (docs/internals/raft.md#leader-leases). */
 import type { Mutant } from './mutant.js';
 
 const LEASE = 'src/raftstore/replica/leader-lease.ts';

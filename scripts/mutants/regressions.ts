@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.js';
 
-/** Real bugs that have been fixed. Each mutant reverts one fix, and has a row in docs/internals/safety-bugs.md. */
+/** Real bugs that have been fixed. Each mutant reverts one fix. */
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'regression: a write overtakes an abandoned one',

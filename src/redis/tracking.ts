@@ -2,7 +2,7 @@
  * Client-side caching: remembers which of this node's clients may have cached which keys, and turns
  * the cluster's key changes into invalidation messages. As in Redis, databases are not told apart.
  *
- * @see docs/internals/messaging.md
+ * @see docs/internals/connections.md#client-side-caching
  */
 
 import { LRUCache } from 'lru-cache';

@@ -2,7 +2,7 @@
  * Serves `Kv/Wait`, which tells a gRPC client when to repeat a blocking command. The wait itself
  * changes no data, so a client can cancel it or move it to another node at any moment.
  *
- * @see docs/internals/messaging.md
+ * @see docs/internals/connections.md#over-grpc
  */
 
 import { MAX_USER_DATABASE } from '../api/limits.js';

@@ -18,7 +18,7 @@
  *    again, which puts it back to sleep in its old position, ahead of C.
  * 5. The next round finds no elements. The queue is then idle until the next write to `jobs`.
  *
- * @see docs/internals/messaging.md, "Blocking commands"
+ * @see docs/internals/connections.md#blocking-commands
  */
 
 import { LEASE } from '../../api/request.js';

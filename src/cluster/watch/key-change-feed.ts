@@ -3,7 +3,7 @@
  * Every replica lists the keys that it applies, in memory, for as long as any node asks for them, so
  * that a new leader can continue where the old one stopped.
  *
- * @see docs/internals/messaging.md
+ * @see docs/internals/connections.md#client-side-caching
  */
 
 import { MAX_USER_DATABASE } from '../../api/limits.js';
