@@ -2,7 +2,7 @@ import { dirname } from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import { MAX_USER_DATABASE } from '../src/api/limits.js';
 import { ClientCommand } from '../src/cli/client-command.js';
-import { exitOnSignal } from '../src/cli/exit.js';
+import { exitOnSignal, setShutdownHook } from '../src/cli/exit.js';
 import { writeStdout } from '../src/cli/output.js';
 import {
   allowIncompleteFlag,
@@ -18,8 +18,9 @@ import type { ExportOptions } from '../src/tools/migrate/export.js';
 export default class Export extends ClientCommand<typeof Export> {
   static override summary = 'Export keys as newline-delimited JSON or as an RDB file';
   static override description =
-    'Writes keys of all types with their expiry times, in no particular order. Unlike a backup, an ' +
-    'export is not a snapshot. A file appears only when it is complete.';
+    'Writes keys of all types with their expiry times, function libraries and search indexes, as of one moment. ' +
+    'A file appears only when it is complete, and "rkv import" refuses output that was cut off.\n\n' +
+    'It reads a snapshot, which needs the right backup or admin. Otherwise it reads key by key, and exits with 7 if the keys change meanwhile.';
   static override examples = [
     '<%= config.bin %> export data.ndjson',
     '<%= config.bin %> export --format rdb dump.rdb',
@@ -38,8 +39,13 @@ export default class Export extends ClientCommand<typeof Export> {
       description: 'Server that will load the RDB file, or an older one. Default: redis-7.4.',
       options: Object.keys(RDB_VERSIONS) as (keyof typeof RDB_VERSIONS)[],
     })(),
-    prefix: Flags.string({ description: 'Only keys that start with this prefix' }),
+    prefix: Flags.string({
+      description: 'Only keys that start with this prefix, and no libraries or indexes',
+    }),
     database: Flags.integer({ description: 'Only this database', min: 0, max: MAX_USER_DATABASE }),
+    'allow-changes': Flags.boolean({
+      description: 'Read key by key, and accept that the copy may hold parts of transactions',
+    }),
     'allow-incomplete': allowIncompleteFlag,
     force: Flags.boolean({ description: 'Replace the file if it exists' }),
   };
@@ -57,14 +63,26 @@ export default class Export extends ClientCommand<typeof Export> {
     const rdb =
       format === 'rdb' ? { target: RDB_VERSIONS[target ?? 'redis-7.4'], directory } : undefined;
     const { exportKeys } = await import('../src/tools/migrate/export.js');
-    const warn = (message: string) => this.note(`warning: ${message}`);
     const onIncomplete = (): void => {
       if (!this.flags['allow-incomplete']) throw partlyRestored();
-      this.note(INCOMPLETE_WARNING);
+      this.warn(INCOMPLETE_WARNING);
     };
     const run = (write: ExportOptions['write'], report: ExportOptions['report']) =>
       this.withClient((client) =>
-        exportKeys(client, { prefix, database, rdb, write, warn, report, onIncomplete }),
+        exportKeys(client, {
+          prefix,
+          database,
+          rdb,
+          allowsChanges: this.flags['allow-changes'],
+          timeoutMs: this.timeoutMs,
+          // After `rkv export | head`, the nodes would otherwise keep their views for a minute.
+          onSnapshot: (release) =>
+            setShutdownHook(async () => void (await release().catch(() => null))),
+          write,
+          warn: (message) => this.warn(message),
+          report,
+          onIncomplete,
+        }),
       );
     if (file === '-') {
       // A progress line would garble records that go to the same terminal.

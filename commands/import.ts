@@ -1,30 +1,27 @@
-import { Args } from '@oclif/core';
+import { Args, Flags } from '@oclif/core';
 import { exitOnSignal } from '../src/cli/exit.js';
-import {
-  databaseFlag,
-  ImportCommand,
-  skipUnsupportedFlag,
-  sourceFlags,
-} from '../src/cli/import-command.js';
-import { count, printAboveProgress, withTransferProgress } from '../src/cli/transfer.js';
+import { databaseFlag, ImportCommand, sourceFlags } from '../src/cli/import-command.js';
+import { count, withTransferProgress } from '../src/cli/transfer.js';
 import type { Client } from '../src/client/client.js';
-import type { RkvError } from '../src/common/errors.js';
-import { describeOmission } from '../src/tools/migrate/omissions.js';
-import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js';
+import { RkvError } from '../src/common/errors.js';
+import { describeOmission, isLostData } from '../src/tools/migrate/omissions.js';
+import type { Definitions, ReadOptions, RecordReader } from '../src/tools/migrate/records.js';
 import type { RedisOptions } from '../src/tools/migrate/redis-source.js';
 
-type Input = (options: ReadOptions) => AsyncIterable<SourceRecord>;
+const ignore = (): void => undefined;
 
 export default class Import extends ImportCommand<typeof Import> {
   static override summary = 'Copy keys once, from Redis, an RDB file or an export';
   static override description =
-    'Copies keys of all types with their expiry times, and from a server also its search indexes. Each key atomically replaces any key of the ' +
-    'same name, so an interrupted import can be run again. A file is checked before anything is written.\n\n' +
-    'It misses what is written to Redis meanwhile. To move a Redis that is in use, see "rkv migrate".';
+    'Copies keys of all types with their expiry times, function libraries and search indexes. Each key atomically replaces any key of the ' +
+    'same name, so an interrupted import can be run again. Expired keys are skipped. The input is checked before anything is written.\n\n' +
+    'A server is first copied to TMPDIR, as of one moment. If it changes meanwhile and cannot send a snapshot, the command exits with 7. ' +
+    'To move a Redis that is in use, see "rkv migrate".';
   static override examples = [
     '<%= config.bin %> import --from redis://localhost:6379',
     '<%= config.bin %> import dump.rdb',
     '<%= config.bin %> import data.ndjson',
+    '<%= config.bin %> import dump.rdb --file-database 20 --database 1',
   ];
   static override args = {
     file: Args.string({
@@ -33,84 +30,150 @@ export default class Import extends ImportCommand<typeof Import> {
   };
   static override flags = {
     ...sourceFlags,
+    'allow-changes': Flags.boolean({
+      description:
+        'Write keys as they are read, and accept that the copy may hold parts of transactions',
+      helpGroup: 'SOURCE',
+      dependsOn: ['from'],
+    }),
+    'file-database': Flags.integer({
+      description: 'Only this database of the file',
+      helpValue: 'N',
+      min: 0,
+      exclusive: ['from'],
+    }),
     database: databaseFlag,
-    'skip-unsupported': skipUnsupportedFlag,
+    'skip-unsupported': Flags.boolean({
+      description:
+        "Skip the keys, indexes, libraries and modules' data that rkv cannot take, and list them on stderr",
+    }),
   };
 
   readonly #omitted = new Set<string>();
 
   async run(): Promise<void> {
     exitOnSignal('the import was interrupted; run it again to complete it');
-    const { input, server } = await this.#openInput();
-    const { checkRecords, importRecords } = await import('../src/tools/migrate/import.js');
-    const { afterLibraries } = await import('../src/tools/migrate/libraries.js');
-    const { database, from } = this.flags;
-    const pass = (
-      onUnsupported: ReadOptions['onUnsupported'],
-      onLibrary: ReadOptions['onLibrary'],
-    ) => ({
-      hasTargetDatabase: database !== undefined,
-      onUnsupported,
-      onLibrary,
-      onOmitted: this.#reportOmission,
-    });
-    const { keys, bytes, indexes } = await this.withClient(async (client) => {
-      const checking = pass(this.failUnlessSkipping, () => undefined);
-      if (from === undefined)
-        await withTransferProgress('checking', (report) =>
-          checkRecords(input({ ...checking, onChecked: report }), {
-            ...checking,
-            database,
-            report,
-          }),
-        );
-      const libraries: Buffer[] = [];
-      const importing = pass(this.#skip, (code) => libraries.push(code));
-      const records = afterLibraries(client, libraries, input(importing));
-      const totals = await withTransferProgress('importing', (report) =>
-        importRecords(client, records, { ...importing, database, report }),
-      );
-      return { ...totals, indexes: server ? await this.#importIndexes(client, server) : [] };
-    });
-    const skipped = this.skipped;
+    const source = await this.#openSource();
+    const { keys, bytes, expired, indexes } = await this.withClient((client) =>
+      this.#import(client, source),
+    );
+    const { skipped } = this;
     const lines = [`imported ${count(keys, 'key')}${skipped > 0 ? `, skipped ${skipped}` : ''}`];
+    if (expired > 0) lines.push(`skipped ${count(expired, 'expired key')}`);
     if (indexes.length > 0) lines.push(`search indexes: ${indexes.join(', ')}`);
-    await this.print({ keys, bytes, skipped, indexes }, { text: () => lines.join('\n') });
+    await this.print({ keys, bytes, skipped, expired, indexes }, { text: () => lines.join('\n') });
   }
 
-  /** Runs after the keys, so that no index answers from a part of them. Returns the indexes' names. */
-  async #importIndexes(client: Client, server: RedisOptions): Promise<string[]> {
-    const { importIndexes } = await import('../src/tools/migrate/indexes.js');
-    const { copied, omitted } = await importIndexes(client, server, this.flags.database ?? null);
-    for (const omission of omitted) this.#reportOmission(omission);
-    return copied;
-  }
-
-  readonly #skip = (error: RkvError): void => {
-    this.failUnlessSkipping(error);
-    this.reportSkipped(error);
-  };
-
-  readonly #reportOmission = (omission: string): void => {
-    if (this.#omitted.has(omission)) return;
-    this.#omitted.add(omission);
-    const warning = describeOmission(omission);
-    printAboveProgress(this.structured ? JSON.stringify({ warning }) : `warning: ${warning}`);
-  };
-
-  async #openInput(): Promise<{ input: Input; server?: RedisOptions }> {
+  async #openSource(): Promise<RecordReader | RedisOptions> {
     const { file } = this.args;
     const { from } = this.flags;
-    if (from !== undefined && file === undefined) return this.#openRedis(from);
+    if (from !== undefined && file === undefined) return this.redisOptions(from);
     if (from !== undefined || !file || file.includes('://'))
       this.usageError('pass either a file, - for stdin, or --from redis://host:port');
     const { openInput } = await import('../src/tools/migrate/input.js');
-    return { input: await withTransferProgress('reading', (report) => openInput(file, report)) };
+    return withTransferProgress('reading', (report) => openInput(file, report));
   }
 
-  async #openRedis(from: string): Promise<{ input: Input; server: RedisOptions }> {
-    const { readRedis } = await import('../src/tools/migrate/redis-source.js');
-    const server = await this.redisOptions(from);
-    return { input: (readOptions) => readRedis({ ...readOptions, ...server }), server };
+  async #import(client: Client, source: RecordReader | RedisOptions) {
+    const { importRecords } = await import('../src/tools/migrate/import.js');
+    const { prepareIndexes } = await import('../src/tools/migrate/indexes.js');
+    const { afterLibraries } = await import('../src/tools/migrate/libraries.js');
+    const libraries: Buffer[] = [];
+    const { read, indexes } =
+      typeof source === 'function'
+        ? { read: source, indexes: await this.#check(source, libraries) }
+        : await this.#readServer(source, libraries);
+    const createIndexes = await prepareIndexes(client, indexes, this.#omit);
+    const options = this.#readOptions({
+      onUnsupported: (error) => {
+        this.failUnlessSkipping(error);
+        this.reportSkipped(error);
+      },
+      // With this flag, there has been no check that could collect them.
+      onLibrary: this.flags['allow-changes'] ? (code) => libraries.push(code) : ignore,
+    });
+    const totals = await withTransferProgress('importing', (report) =>
+      importRecords(client, afterLibraries(client, libraries, read(options), this.#omit), {
+        database: this.flags.database,
+        onUnsupported: options.onUnsupported,
+        now: () => client.clusterTime(),
+        report,
+      }),
+    );
+    // After the keys, so that no index answers from a part of them.
+    return { ...totals, indexes: await createIndexes() };
   }
+
+  async #readServer(server: RedisOptions, libraries: Buffer[]) {
+    const { findMasters, readRedis } = await import('../src/tools/migrate/redis-source.js');
+    const { copyServer } = await import('../src/tools/migrate/server-copy.js');
+    const { readSourceIndexes } = await import('../src/tools/migrate/source-indexes.js');
+    const databases = {
+      sourceDatabase: server.database,
+      targetDatabase: this.flags.database ?? null,
+    };
+    const { definitions, omitted } = await readSourceIndexes(await findMasters(server), databases);
+    for (const omission of omitted) this.#omit(omission);
+    let read: RecordReader = (options) => readRedis({ ...options, ...server });
+    if (!this.flags['allow-changes']) {
+      read = await withTransferProgress('reading', (report) =>
+        copyServer({ ...this.#readOptions({}), ...server, report }),
+      );
+      await this.#check(read, libraries);
+    }
+    return { read, indexes: definitions };
+  }
+
+  /** Reads the whole input without writing. Adds its libraries to `libraries`, and returns its indexes. */
+  async #check(read: RecordReader, libraries: Buffer[]): Promise<Definitions['indexes']> {
+    const { checkRecords } = await import('../src/tools/migrate/import.js');
+    const { indexOmission } = await import('../src/tools/migrate/source-indexes.js');
+    const { database: target, 'file-database': selected = 0 } = this.flags;
+    const indexes: Definitions['indexes'] = [];
+    let firstDatabase: number | undefined;
+    const options = this.#readOptions({
+      onLibrary: (code) => libraries.push(code),
+      onIndex: (index) => {
+        if (selected !== 0) return;
+        if ((target ?? 0) === 0) indexes.push(index);
+        else this.#omit(indexOmission(index, 'rkv indexes only database 0'));
+      },
+      onDatabase: (database) => {
+        firstDatabase ??= database;
+        if (target !== undefined && database !== firstDatabase)
+          this.usageError(
+            `--database would merge the databases ${firstDatabase} and ${database} of the file`,
+            `choose one, as with --file-database ${database}, or omit --database`,
+          );
+      },
+    });
+    await withTransferProgress('checking', (report) =>
+      checkRecords(read({ ...options, onChecked: report }), {
+        ...options,
+        database: target,
+        report,
+      }),
+    );
+    return indexes;
+  }
+
+  #readOptions(overrides: Partial<ReadOptions>): ReadOptions {
+    return {
+      database: this.flags['file-database'] ?? null,
+      hasTargetDatabase: this.flags.database !== undefined,
+      onUnsupported: this.failUnlessSkipping,
+      onLibrary: ignore,
+      onOmitted: this.#omit,
+      ...overrides,
+    };
+  }
+
+  readonly #omit = (omission: string): void => {
+    if (isLostData(omission) && !this.flags['skip-unsupported'])
+      throw new RkvError('LIMIT', `cannot import ${omission}`, {
+        hint: '--skip-unsupported to import the rest',
+      });
+    if (!this.#omitted.has(omission)) this.warn(describeOmission(omission));
+    this.#omitted.add(omission);
+  };
 }

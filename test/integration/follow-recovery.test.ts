@@ -377,7 +377,9 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     await rkv.cluster.rkv('exec', ...advice(refusal, /FUNCTION DELETE/), 'old');
     expect(await rkv.import(...from)).toMatchObject(OK);
     expect(await rkv.migrate('verify', ...from)).toMatchObject(OK);
-    expect(await rkv.cluster.rkv('export')).toMatchObject(failed(0, 'libraries are not exported'));
+    expect(await rkv.cluster.rkv('export')).toMatchObject({
+      stdout: expect.stringContaining('{"rkv":"library"'),
+    });
   });
 
   it("refuses an importer's delayed start", { tags: ['nightly'] }, async () => {

@@ -136,7 +136,7 @@ it('archives the indexes of every point', async () => {
   }
 });
 
-it('imports the indexes of another rkv exactly, verifies them, and warns that an export has none', async () => {
+it('imports the indexes of another rkv exactly, verifies them, and exports them', async () => {
   const { nodes } = await rkv.sandbox.up(['-n', '1']);
   const address = nodes[0]!.addresses.redis!;
   const source = rkv.connect(Number(address.split(':')[1]));
@@ -144,7 +144,9 @@ it('imports the indexes of another rkv exactly, verifies them, and warns that an
   await run(`FT.CREATE orders ${BY_STATUS}`, source);
   const from = `--from redis://${address}`;
 
-  const elsewhere = await rkv.sandbox.rkv(cli(`import ${from}/0 --database 2`));
+  const refusal = await rkv.sandbox.rkv(cli(`import ${from}/0 --database 2`));
+  expect(refusal).toMatchObject(failed(2, '"orders" (rkv indexes only database 0)'));
+  const elsewhere = await rkv.sandbox.rkv(cli(`import ${from}/0 --database 2 --skip-unsupported`));
   expect(elsewhere).toMatchObject(failed(0, '"orders" (rkv indexes only database 0)'));
   await run('FLUSHALL');
   await run(`FT.CREATE orders ${BY_TOTAL}`);
@@ -154,7 +156,13 @@ it('imports the indexes of another rkv exactly, verifies them, and warns that an
   });
   expect(await definitions()).toEqual([`orders ${BY_STATUS}`]);
   expect(await matches('@status:{open}')).toBe(3);
-  expect(await rkv.sandbox.rkv(cli('export -'))).toMatchObject(failed(0, 'not exported'));
+  for (const file of ['indexes.ndjson', 'indexes.rdb'].map((name) => rkv.sandbox.path(name))) {
+    expect(await rkv.sandbox.rkv(cli(`export ${file}`))).toMatchObject({ code: 0 });
+    await run('FLUSHALL');
+    expect(await definitions()).toEqual([]);
+    expect(await rkv.sandbox.rkv(cli(`import ${file}`))).toMatchObject({ code: 0, stderr: '' });
+    expect(await definitions()).toEqual([`orders ${BY_STATUS}`]);
+  }
 
   await run(`FT.CREATE totals ${BY_TOTAL}`, source);
   expect(await rkv.sandbox.rkv(cli(`migrate verify ${from}`))).toMatchObject({

@@ -1,5 +1,6 @@
 /** `rkv import` and `rkv export`, with real Redis servers as sources. */
 import { createHash, randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -147,7 +148,91 @@ async function fill(redis: Redis): Promise<void> {
   expect((await pipeline.exec())?.filter(([error]) => error)).toEqual([]);
 }
 
+const ACCOUNTS = numbers(1500).map((i) => `balance:${i}`);
+const sum = (values: unknown[]): number =>
+  values.reduce((total: number, value) => total + Number(value), 0);
+const createBalances = (redis: Redis) => redis.mset(ACCOUNTS.flatMap((key) => [key, 0]));
+
+/** Runs `work` while a client keeps repeating `write`. */
+async function whileWriting<T>(
+  write: (i: number) => Promise<unknown>,
+  work: () => Promise<T>,
+): Promise<T> {
+  let isDone = false;
+  const writing = (async () => {
+    for (let i = 0; !isDone; i++) await write(i);
+  })();
+  try {
+    return await work();
+  } finally {
+    isDone = true;
+    await writing;
+  }
+}
+
+/** Moves an amount between two balances, which keeps their sum at 0. */
+const transfer = (redis: Redis) => (i: number) =>
+  redis
+    .multi()
+    .decrby(ACCOUNTS[(i * 7919) % ACCOUNTS.length]!, i + 1)
+    .incrby(ACCOUNTS[(i * 104_729 + 1) % ACCOUNTS.length]!, i + 1)
+    .exec();
+
+function expectBalanced(balances: unknown[]): void {
+  expect([balances.length, sum(balances)]).toEqual([ACCOUNTS.length, 0]);
+  expect(balances).not.toContain(null);
+  expect(new Set(balances).size).toBeGreaterThan(1);
+}
+
+const exportedValues = (text: string): string[] =>
+  text
+    .trim()
+    .split('\n')
+    .flatMap((line) => JSON.parse(line).value ?? []);
+
 describe.skipIf(!REDIS_SERVER)('from Redis', () => {
+  it('copies one moment of a busy server, and otherwise nothing', async () => {
+    const { redis, url } = await startRedis('--repl-diskless-sync-delay', '0');
+    await createBalances(redis);
+    await redis.acl('SETUSER', 'reader', 'on', '>secret', '~*', '+@read', '+info');
+    const asReader = (...args: string[]) =>
+      rkv(['import', '--from', url.replace('//', '//reader@'), ...args], {
+        env: { RKV_FROM_PASSWORD: 'secret' },
+      });
+    await whileWriting(transfer(redis), async () => {
+      expect(await asReader()).toMatchObject(failed(7, 'add --allow-changes'));
+      expect(await target.dbsize()).toBe(0);
+      expect(await asReader('--allow-changes')).toMatchObject({ code: 0 });
+      for (const isDiskless of ['yes', 'no']) {
+        await redis.config('SET', 'repl-diskless-sync', isDiskless);
+        expect(await rkv(['import', '--from', url])).toMatchObject({ code: 0 });
+        expectBalanced(await target.mget(ACCOUNTS));
+      }
+    });
+  });
+
+  it('does not merge the databases of a file, or delete a key for an expired one', async () => {
+    const file = sandbox.path('two.rdb');
+    const { redis } = await startRedis('--dir', sandbox.path(''), '--dbfilename', 'two.rdb');
+    await redis.pipeline().set('k', 'zero').select(3).set('k', 'three').exec();
+    const expiresAt = Date.now() + 500;
+    await redis.pipeline().set('live', 'expired', 'PXAT', expiresAt).save().exec();
+    await target.set('live', 'value');
+    const refusal = await rkv(['import', file, '--database', '0']);
+    expect(refusal).toMatchObject(failed(2, 'would merge the databases 0 and 3'));
+    const lines = '{"key":"k","value":"a"}\n{"key":"k","value":"b","database":1}';
+    expect(await rkv(['import', '-', '--database', '0'], { input: lines })).toMatchObject(
+      failed(2, 'would merge the databases 0 and 1'),
+    );
+    expect(await target.keys('*')).toEqual(['live']);
+    await waitFor('the key to expire', () => Date.now() > expiresAt + 100);
+    const advice = /--file-database \d+/.exec(refusal.stderr)![0].split(' ');
+    expect(await rkv(['import', file, '--database', '0', ...advice])).toMatchObject(
+      succeeded('imported 1 key\nskipped 1 expired key\n'),
+    );
+    expect(await target.mget('k', 'live')).toEqual(['three', 'value']);
+  });
+
   it('copies all types over existing keys, and they survive an export and import', async () => {
     const { redis, url } = await startRedis();
     await fill(redis);
@@ -167,12 +252,19 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await contents(target)).toEqual(expected);
 
     const file = sandbox.path('all.ndjson');
-    expect(await rkv(['export', file])).toMatchObject({
-      ...succeeded('exported 15 keys'),
-      stderr: expect.stringContaining('libraries are not exported'),
-    });
+    expect(await rkv(['export', file])).toMatchObject(succeeded('exported 15 keys'));
+    const scanned = await rkv(['export', '--allow-changes']);
+    // The two readers return the members of large collections and sorted sets in different orders.
+    const shortLines = (text: string) =>
+      text
+        .split('\n')
+        .filter((line) => line.length < 9999 && !line.includes('zset'))
+        .sort();
+    expect(shortLines(await readFile(file, 'utf8'))).toEqual(shortLines(scanned.stdout));
     await target.flushall();
+    await target.function('FLUSH');
     expect(await rkv(['import', file])).toMatchObject(succeeded('imported 15 keys'));
+    expect(await target.fcall('f', 0)).toBe(7);
     expect(await contents(target)).toEqual(expected);
   });
 
@@ -182,6 +274,14 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     await redis.setrange('sparse', 9 * MIB, 'end');
     expect(await rkv(['import', '--from', url])).toMatchObject(succeeded('imported 1 key'));
     expect(await contents(target)).toEqual(await contents(redis));
+
+    const file = sandbox.path('sparse.ndjson');
+    await target.setrange('short', MIB, 'end');
+    const expected = await contents(target);
+    expect(await rkv(['export', file])).toMatchObject(succeeded('exported 2 keys'));
+    await target.flushall();
+    expect(await rkv(['import', file])).toMatchObject(succeeded('imported 2 keys'));
+    expect(await contents(target)).toEqual(expected);
   });
 
   it('copies strings that exceed one request, and they survive an export and import', {
@@ -248,6 +348,12 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     );
     expect(await rkv(['import', '--from', first.url])).toMatchObject(succeeded('2 keys'));
     expect(await target.mget('b', 'a')).toEqual(['1', '2']);
+    expect(
+      await whileWriting(
+        () => second.redis.incr('a'),
+        () => rkv(['import', '--from', first.url]),
+      ),
+    ).toMatchObject(failed(7, 'no common snapshot'));
   });
 
   it('handles extra databases, oversized values and disabled commands', async () => {
@@ -274,11 +380,31 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
   });
 });
 
+it('exports one moment of several shards, beside a backup that it does not count as', async () => {
+  await createBalances(target);
+  const exportBalances = async () => expectBalanced(exportedValues((await rkv(['export'])).stdout));
+  await whileWriting(transfer(target), async () => {
+    await exportBalances();
+    const { stdout } = await rkv(['status', '-o', 'json']);
+    expect(JSON.parse(stdout).cluster.lastBackupAt ?? 0).toBe(0);
+    const [backup] = await Promise.all([
+      rkv(['backup', 'create', sandbox.path('beside.rkvb')]),
+      exportBalances(),
+    ]);
+    expect(backup).toMatchObject({ code: 0 });
+    const itself = ['import', '--from', `redis://${cluster.nodes[0]!.addresses.redis}`];
+    expect(await rkv(itself)).toMatchObject(failed(7, 'rkv export | rkv import -'));
+  });
+});
+
 it('pipes a prefix, with field expiry, through stdout and stdin', async () => {
   await target.set('other', 'v');
   await target.call('HSETEX', 'user:1', 'PXAT', 4e12, 'FIELDS', 1, 'f', 'v');
   const { stdout } = await rkv(['export', '--prefix', 'user:']);
   await target.flushall();
+  const cutOff = stdout.replace('{"rkv":"end"}\n', '');
+  expect(await rkv(['import', '-'], { input: cutOff })).toMatchObject(failed(2, 'is cut off'));
+  expect(await target.dbsize()).toBe(0);
   expect(await rkv(['import', '-'], { input: stdout })).toMatchObject(succeeded('1 key'));
   expect(await target.call('HPEXPIRETIME', 'user:1', 'FIELDS', 1, 'f')).toEqual([4e12]);
 });
@@ -309,4 +435,33 @@ it('completes the batches and the large key that a split interrupts', async () =
   await importRecords(client, records(), { onUnsupported: ignore, report: ignore });
   expect(await target.dbsize()).toBe(501);
   expect(await target.lrange('large', 0, -1)).toEqual(['a', 'b']);
+});
+
+// Last, because the cluster keeps its users.
+it('lets a user without the backup right export only keys that stay the same', async () => {
+  await target.acl('SETUSER', 'default', 'on', 'nopass', '~*', '&*', '+@all');
+  await target.acl('SETUSER', 'reader', 'on', '>secret', '~*', '+@all', '-@dangerous');
+  await target.acl('SETUSER', 'shop', 'on', '>secret', '~shop:*', '+@read', '+@transaction');
+  await target.acl('SETUSER', 'scanner', 'on', '>secret', '~shop:*', '+scan', '+get');
+  const exportAs = (user: string, ...args: string[]) =>
+    rkv(['export', '--user', user, ...args], { env: { RKV_PASSWORD: 'secret' } });
+  await target.set('shop:1', 'quiet');
+  await createBalances(target);
+  const quiet = succeeded('"quiet"}\n');
+  expect(await exportAs('reader')).toMatchObject(quiet);
+  expect(await exportAs('scanner', '--prefix', 'shop:')).toMatchObject(quiet);
+
+  await whileWriting(transfer(target), async () => {
+    expect(await exportAs('shop', '--prefix', 'shop:')).toMatchObject(quiet);
+    // Without the right to count the keys in a transaction, any write could hide a key.
+    expect(await exportAs('scanner', '--prefix', 'shop:')).toMatchObject({ code: 7 });
+    const torn = await exportAs('reader');
+    expect(torn).toMatchObject(failed(7, 'add --allow-changes'));
+    expect(torn.stdout).toMatch(/^{"rkv":"begin"}/);
+    expect(torn.stdout).not.toContain('{"rkv":"end"}');
+    const file = sandbox.path('torn.ndjson');
+    expect(await exportAs('reader', file)).toMatchObject({ code: 7 });
+    expect(existsSync(file)).toBe(false);
+    expect(await exportAs('reader', '--allow-changes')).toMatchObject(quiet);
+  });
 });

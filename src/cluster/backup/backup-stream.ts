@@ -48,7 +48,7 @@ export interface TransferOptions {
 }
 
 /** Merges the nodes' parts by `compareChunks`. Keeps their views open while the consumer stalls, and releases them at the end. */
-async function* mergeParts(
+export async function* mergeParts(
   source: BackupSource,
   { manifest: { id }, nodes }: OpenedBackup,
   clock: Clock,

@@ -110,7 +110,8 @@ function* streamItems(key: WholeKey, toUnix: ToUnix): Generator<StreamItem> {
   }
 }
 
-function* collectionItems(key: WholeKey, toUnix: ToUnix, nowMs: number): Generator<Item> {
+/** Yields the elements of any type but a string. Leaves out the fields that have expired by `nowMs`. */
+export function* collectionItems(key: WholeKey, toUnix: ToUnix, nowMs: number): Generator<Item> {
   switch (key.type) {
     case LIST:
     case JSON_DOCUMENT:

@@ -14,6 +14,7 @@ import { KeyWriter, throwFirstError } from './key-writer.js';
 import {
   describeKey,
   type KeyRecord,
+  parseTime,
   type SourceRecord,
   type Totals,
   withContext,
@@ -40,6 +41,16 @@ export interface ImportOptions {
   /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
   readonly onUnsupported: (error: RkvError, record: KeyRecord) => void;
   readonly report: (totals: Totals) => void;
+  /**
+   * Returns the cluster's time in Unix milliseconds. A record that has expired by then is skipped, because
+   * writing it would delete the key of that name. Omit it only if the cluster has suspended expiry.
+   */
+  readonly now?: () => number;
+}
+
+export interface ImportTotals extends Totals {
+  /** Skipped because they had expired. `keys` does not include them. */
+  expired: number;
 }
 
 /** Throws the error with its line or key, unless `onUnsupported` lets the key be skipped. */
@@ -102,12 +113,21 @@ interface LargeKey {
   written: Promise<boolean>;
 }
 
+/** A hash also ends with its last field. */
+function hasExpired({ item: { record }, plan }: SmallKey, now: number): boolean {
+  if (plan.expiresAt !== null && plan.expiresAt <= now) return true;
+  return (
+    record.type === 'hash' &&
+    record.value.every(({ expiresAt }) => expiresAt && parseTime(expiresAt) <= now)
+  );
+}
+
 /** Whether the failure of a batch may be due to one of its keys. */
 const mayConcernOneKey = (error: unknown): boolean =>
   error instanceof RkvError && error.kind !== 'unknown' && !error.retryable;
 
 class Importer {
-  readonly totals: Totals = { keys: 0, bytes: 0 };
+  readonly totals: ImportTotals = { keys: 0, bytes: 0, expired: 0 };
   readonly #client: ImportTarget;
   readonly #options: ImportOptions;
   /** Not yet sent, by shard. After a split, a batch merely needs a cross-shard transaction. */
@@ -175,7 +195,14 @@ class Importer {
   }
 
   #send({ keys, weight }: Batch): void {
-    this.#track(weight, this.#writeSmallKeys(keys));
+    const now = this.#options.now?.() ?? -Infinity;
+    const live: SmallKey[] = [];
+    for (const key of keys) {
+      if (hasExpired(key, now)) this.#pendingKeys.delete(key.id);
+      else live.push(key);
+    }
+    this.totals.expired += keys.length - live.length;
+    if (live.length > 0) this.#track(weight, this.#writeSmallKeys(live));
   }
 
   async #writeSmallKeys(keys: readonly SmallKey[]): Promise<void> {
@@ -204,8 +231,8 @@ class Importer {
 
   async #writePart(writer: KeyWriter, item: SourceRecord, plan: WritePlan): Promise<boolean> {
     try {
-      await writer.write(item.record, plan);
-      addToTotals(this.totals, item, plan);
+      if (await writer.write(item.record, plan)) addToTotals(this.totals, item, plan);
+      else this.totals.expired++;
       return true;
     } catch (error) {
       await writer.discard();
@@ -241,7 +268,7 @@ export async function importRecords(
   client: ImportTarget,
   records: AsyncIterable<SourceRecord>,
   options: ImportOptions,
-): Promise<Totals> {
+): Promise<ImportTotals> {
   const importer = new Importer(client, options);
   try {
     for await (const item of inTreeOrder(records)) await importer.add(item);

@@ -1,7 +1,7 @@
 /** Reads and writes a cluster's search indexes. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { bulk, unwrapReply } from '../../api/reply.js';
+import { bulk, replyError, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
 import { fromByteKey } from '../../common/bytes.js';
@@ -10,12 +10,10 @@ import { FETCH_CATALOG, type FetchedCatalog, SET_INDEX } from '../../kv/commands
 import { CommandError } from '../../kv/handler/errors.js';
 import { parseSchema } from '../../kv/search/schema.js';
 import { decodeDefinition } from '../../storage/store/index/definition.js';
-import { findMasters, type RedisOptions } from './redis-source.js';
 import {
   displayName,
   type IndexArgs,
   indexOmission,
-  readSourceIndexes,
   type SourceIndexes,
 } from './source-indexes.js';
 import { ifAllowed } from './target.js';
@@ -67,7 +65,7 @@ export function refusalOf(error: unknown): string {
  * @returns The names of the source's indexes that the cluster now has, and what it lacks.
  */
 export async function copyIndexes(
-  source: SourceIndexes,
+  source: Pick<SourceIndexes, 'definitions' | 'omitted'>,
   existing: readonly IndexArgs[],
   run: (command: Command) => Promise<unknown>,
 ): Promise<{ copied: string[]; omitted: string[] }> {
@@ -82,16 +80,41 @@ export async function copyIndexes(
   return { copied, omitted };
 }
 
-/** Copies a server's indexes into a serving cluster, and keeps the cluster's others. */
-export async function importIndexes(
+/**
+ * Finds the indexes that a serving cluster is sure to refuse, so that an import can stop before it writes.
+ *
+ * @param onOmitted - Called for each index that is not copied, whether in this step or the next.
+ * @returns The step that copies the rest, keeps the cluster's other indexes, and returns the copied names.
+ */
+export async function prepareIndexes(
   client: Client,
-  server: RedisOptions,
-  targetDatabase: number | null,
-): ReturnType<typeof copyIndexes> {
-  const databases = { sourceDatabase: server.database, targetDatabase };
-  const source = await readSourceIndexes(await findMasters(server), databases);
-  const existing = source.definitions.length > 0 ? await ifAllowed(readIndexes(client)) : [];
-  return copyIndexes(source, existing ?? [], (command) =>
-    client.execute(command).then(unwrapReply),
-  );
+  indexes: readonly IndexArgs[],
+  onOmitted: (omission: string) => void,
+): Promise<() => Promise<string[]>> {
+  const existing = indexes.length > 0 ? await ifAllowed(readIndexes(client)) : [];
+  const definitions = indexes.filter((index) => {
+    const reason = existing ? schemaProblem(index) : 'creating it needs the rights admin and read';
+    if (reason !== null) onOmitted(indexOmission(index, reason));
+    return reason === null;
+  });
+  return async () => {
+    const run = (command: Command) => client.execute(command).then(unwrapReply);
+    const { copied, omitted } = await copyIndexes(
+      { definitions, omitted: [] },
+      existing ?? [],
+      run,
+    );
+    for (const omission of omitted) onOmitted(omission);
+    return copied;
+  };
+}
+
+function schemaProblem({ args }: IndexArgs): string | null {
+  try {
+    parseSchema(args);
+    return null;
+  } catch (error) {
+    if (error instanceof CommandError) return replyError(error.reply).message;
+    throw error;
+  }
 }

@@ -85,10 +85,14 @@ export class KeyWriter {
     this.#leaseKey = Buffer.from(`${this.#stagingKey}:lease`);
   }
 
-  /** Writes the key's next part. The key changes with the last one. Call `discard` after a failure. */
-  async write({ more }: KeyRecord, plan: WritePlan): Promise<void> {
+  /**
+   * Writes the key's next part. The key changes with the last one. Call `discard` after a failure.
+   *
+   * @returns False if the value turns out to have expired, which leaves the key as it is.
+   */
+  async write({ more }: KeyRecord, plan: WritePlan): Promise<boolean> {
     await this.stage(plan);
-    if (!more) await this.#commit(plan);
+    return more || this.#commit(plan);
   }
 
   /** Adds a part to the staging key, and leaves the key itself unchanged. */
@@ -99,7 +103,7 @@ export class KeyWriter {
 
   /**
    * Returns the transaction that replaces the key with the staged value, for a caller that adds to it.
-   * Unlike with `write`, a value that has expired leaves the key as it is, and fails with `NO_SUCH_KEY`.
+   * If the value has expired, the transaction leaves the key as it is, and fails with `NO_SUCH_KEY`.
    *
    * @throws {RkvError} `CONFLICT` if the staged value has been deleted or taken over.
    */
@@ -143,15 +147,13 @@ export class KeyWriter {
     throwFirstError(replies);
   }
 
-  async #commit(plan: WritePlan): Promise<void> {
+  async #commit(plan: WritePlan): Promise<boolean> {
     const replies = await this.#run(this.#renameTransaction(plan));
     this.#leaseRevision = null;
     if (replies[0] === 0 && this.#mustExist) throw lostStagingKey();
     // There is nothing to rename if the value has expired.
     throwFirstError(replies.filter((reply) => isErrorReply(reply) && reply.code !== 'NO_SUCH_KEY'));
-    // Only now is it known that a failed rename means an expired value, and not a lost one.
-    if (replies.some(isErrorReply))
-      throwFirstError(await this.#run(this.#transaction([[plan.key, DELETE]])));
+    return !replies.some(isErrorReply);
   }
 
   /** Leaves the key unchanged if there is no staged value. */

@@ -26,17 +26,21 @@ export const restoreLibraries = (
 /**
  * Passes the records on after loading the libraries, so that a refused library changes nothing.
  *
- * @param codes - Filled by the reader of `records`. Redis lists its libraries before its keys.
+ * @param codes - May be filled by the reader of `records`, before its first record.
+ * @param onDenied - Called if the user may not load libraries. The records follow unless this throws.
  * @throws {RkvError} `CONFLICT` if another library of the cluster has a function of the same name.
  */
 export async function* afterLibraries<Item>(
   client: Client,
   codes: Buffer[],
   records: AsyncIterable<Item>,
+  onDenied: (omission: string) => void,
 ): AsyncGenerator<Item> {
   const load = async (): Promise<void> => {
     const reply = await client.execute(restoreLibraries(codes.splice(0), 'REPLACE'));
     if (!isErrorReply(reply)) return;
+    if (reply.code === 'NOT_ALLOWED')
+      return onDenied(`the function libraries (${replyError(reply).message})`);
     if (!reply.text.includes('already exists')) throw replyError(reply);
     throw new RkvError('CONFLICT', `cannot load the function libraries: ${reply.text}`, {
       hint: 'find its library with rkv exec FUNCTION LIST, and remove that with FUNCTION DELETE',

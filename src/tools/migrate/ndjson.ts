@@ -1,65 +1,84 @@
-/** Reads and writes records as newline-delimited JSON. */
+/**
+ * Reads and writes records as newline-delimited JSON. An export starts with a header that promises a
+ * trailer, so that a file which was cut off is refused. Neither has a count or a checksum, since users edit exports.
+ */
 
-import { isUtf8 } from 'node:buffer';
-import { TypeCompiler } from '@sinclair/typebox/compiler';
+import type { TSchema } from '@sinclair/typebox';
+import { type TypeCheck, TypeCompiler } from '@sinclair/typebox/compiler';
+import { asBuffer, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
+import { readLines } from '../../common/user-file.js';
 import {
+  CONTROL_SCHEMAS,
+  type ControlLine,
+  type Definitions,
   describeKey,
+  fromJsonBytes,
   type KeyRecord,
   RECORD_SCHEMAS,
+  type ReadOptions,
   type SourceRecord,
   type Totals,
+  toJsonBytes,
   withContext,
 } from './records.js';
 
 /** Fits the largest value even if JSON escapes every byte. */
-const MAX_LINE_BYTES = 64 * 1024 * 1024;
+const LINE_LIMIT = { of: 'a line', maxBytes: 64 * 1024 * 1024 };
+/** A valid line has at most 5 levels. `JSON.parse` would spend gigabytes on a line of brackets. */
+const MAX_DEPTH = 32;
 const OUTPUT_CHUNK_LENGTH = 64 * 1024;
-const NEWLINE = 0x0a;
 
-const CHECKERS = new Map(
-  Object.entries(RECORD_SCHEMAS).map(([type, schema]) => [type, TypeCompiler.Compile(schema)]),
-);
+const HEADER = JSON.stringify({ rkv: 'begin' } satisfies ControlLine);
+const TRAILER = JSON.stringify({ rkv: 'end' } satisfies ControlLine);
 
-const invalid = (reason: string): RkvError => new RkvError('USAGE', reason);
+type Checkers = ReadonlyMap<unknown, TypeCheck<TSchema>>;
+type LineOptions = Partial<Pick<ReadOptions, 'database' | 'onLibrary' | 'onIndex' | 'onDatabase'>>;
 
-/** `readline` would buffer a line of any length, and replace invalid UTF-8. */
-async function* splitLines(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const pieces: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of input) {
-    let start = 0;
-    for (let end = chunk.indexOf(NEWLINE); end !== -1; end = chunk.indexOf(NEWLINE, start)) {
-      yield Buffer.concat([...pieces.splice(0), chunk.subarray(start, end)]);
-      start = end + 1;
-      length = 0;
-    }
-    pieces.push(chunk.subarray(start));
-    length += chunk.length - start;
-    if (length > MAX_LINE_BYTES) throw invalid('the line is longer than 64 MiB');
+const compile = (schemas: Record<string, TSchema>): Checkers =>
+  new Map(Object.entries(schemas).map(([name, schema]) => [name, TypeCompiler.Compile(schema)]));
+const RECORD_CHECKERS = compile(RECORD_SCHEMAS);
+const CONTROL_CHECKERS = compile(CONTROL_SCHEMAS);
+
+const invalid = (reason: string, hint?: string): RkvError =>
+  new RkvError('USAGE', reason, hint === undefined ? {} : { hint });
+
+function checkDepth(text: string): void {
+  let depth = 0;
+  let isInString = false;
+  for (let i = 0; i < text.length; i++) {
+    const character = text[i];
+    if (character === '"') isInString = !isInString;
+    else if (isInString) i += Number(character === '\\');
+    else if (character === ']' || character === '}') depth--;
+    else if ((character === '[' || character === '{') && ++depth > MAX_DEPTH)
+      throw new RkvError('LIMIT', `the JSON exceeds the limit of ${MAX_DEPTH} levels of nesting`);
   }
-  if (length > 0) yield Buffer.concat(pieces);
 }
 
-/** Returns null for a blank line. */
-function parseLine(line: Buffer): KeyRecord | null {
-  if (!isUtf8(line)) throw invalid('not UTF-8 text; is the file compressed, or a backup?');
-  const text = line.toString().trim();
-  if (text === '') return null;
+const ONE_PER_LINE = "put each object on one line, as jq -c does, or jq -c '.[]' for an array";
+
+function parseObject(text: string): Record<string, unknown> {
+  if (text === '{' || text.startsWith('['))
+    throw invalid('expected one JSON object per line', ONE_PER_LINE);
+  checkDepth(text);
   let json: unknown;
   try {
     json = JSON.parse(text);
   } catch (error) {
-    throw invalid(`invalid JSON: ${(error as Error).message}`);
+    throw invalid(`invalid JSON: ${(error as Error).message}`, 'is the file cut off at this line?');
   }
-  if (typeof json !== 'object' || json === null || Array.isArray(json))
-    throw invalid('expected one JSON object per line');
-  const record = { type: 'string', ...json };
-  const checker = CHECKERS.get(record.type);
+  if (typeof json !== 'object' || json === null) throw invalid('expected one JSON object per line');
+  return json as Record<string, unknown>;
+}
+
+/** @param property - Selects the checker. */
+function validate<Line>(json: Record<string, unknown>, property: string, checkers: Checkers): Line {
+  const checker = checkers.get(json[property]);
   if (checker === undefined)
-    throw invalid(`type must be one of ${[...CHECKERS.keys()].join(', ')}`);
-  const error = checker.Check(record) ? undefined : checker.Errors(record).First();
-  if (error === undefined) return record as KeyRecord;
+    throw invalid(`${property} must be one of ${[...checkers.keys()].join(', ')}`);
+  const error = checker.Check(json) ? undefined : checker.Errors(json).First();
+  if (error === undefined) return json as Line;
   const { description } = error.schema;
   throw invalid(
     `${error.path.slice(1, 100)}: ${description ? `expected ${description}` : error.message.toLowerCase()}`,
@@ -79,50 +98,132 @@ function checkSequence(previous: KeyRecord | null, record: KeyRecord | null): vo
   } else if (record?.part) throw invalid(`part 0 of ${describeKey(record)} is missing`);
 }
 
+const cutOff = (headerLine: number): RkvError =>
+  invalid(
+    `the export that begins on line ${headerLine} is cut off: its last line, ${TRAILER}, is missing`,
+    'export again; if you shortened the file on purpose, add that line',
+  );
+
+/** Parses an input's lines in order. It may hold several exports, and records that are in none. */
+class LineParser {
+  readonly #options: LineOptions;
+  /** The line number of the header whose trailer is still to come. */
+  #headerLine: number | null = null;
+  #previous: KeyRecord | null = null;
+
+  constructor(options: LineOptions) {
+    this.#options = options;
+  }
+
+  /** Returns null unless the line holds a key of a selected database. */
+  parse(text: string, number: number): KeyRecord | null {
+    const json = parseObject(text);
+    const record =
+      'rkv' in json
+        ? null
+        : validate<KeyRecord>({ type: 'string', ...json }, 'type', RECORD_CHECKERS);
+    if (record === null) this.#handle(validate(json, 'rkv', CONTROL_CHECKERS), number);
+    checkSequence(this.#previous, record);
+    this.#previous = record;
+    const database = record?.database ?? 0;
+    if (record === null || database !== (this.#options.database ?? database)) return null;
+    this.#options.onDatabase?.(database);
+    return record;
+  }
+
+  end(): void {
+    if (this.#headerLine !== null) throw cutOff(this.#headerLine);
+    checkSequence(this.#previous, null);
+  }
+
+  #handle(line: ControlLine, number: number): void {
+    switch (line.rkv) {
+      case 'begin':
+        if (this.#headerLine !== null) throw cutOff(this.#headerLine);
+        this.#headerLine = number;
+        break;
+      case 'end':
+        if (this.#headerLine === null)
+          throw invalid(
+            `the export that ends here lacks its beginning: its first line, ${HEADER}, is missing`,
+            'export again; if you shortened the file on purpose, add that line',
+          );
+        this.#headerLine = null;
+        break;
+      case 'library':
+        this.#options.onLibrary?.(fromJsonBytes(line.code));
+        break;
+      case 'index': {
+        const name = toByteKey(fromJsonBytes(line.name));
+        this.#options.onIndex?.({ name, args: line.args.map(fromJsonBytes) });
+      }
+    }
+  }
+}
+
 /**
+ * An input that is cut off fails only at its end, so read it once before writing anything.
+ *
  * @param name - Names the input in errors.
  * @param size - The input's length in bytes, if known.
- * @throws {RkvError} `USAGE`, with the line number.
+ * @throws {RkvError} `USAGE` or `LIMIT`, with the line number.
  */
 export async function* readNdjson(
   input: AsyncIterable<Buffer>,
   name: string,
+  options: LineOptions = {},
   size?: number,
 ): AsyncGenerator<SourceRecord> {
-  let lineNumber = 1;
-  let offset = 0;
-  let previous: KeyRecord | null = null;
-  const location = (): string => `${name}, line ${lineNumber}`;
-  try {
-    for await (const line of splitLines(input)) {
-      offset += line.length + 1;
-      const record = parseLine(line);
-      if (record !== null) {
-        checkSequence(previous, record);
-        previous = record;
-        yield { record, location: location(), fraction: size && offset / size };
-      }
-      lineNumber++;
+  const parser = new LineParser(options);
+  let location: string | null = null;
+  const atLocation = <T>(step: () => T): T => {
+    try {
+      return step();
+    } catch (error) {
+      throw withContext(`${location}`, error);
     }
-    checkSequence(previous, null);
-  } catch (error) {
-    throw withContext(location(), error);
+  };
+  for await (const { text, number, endOffset } of readLines(input, name, LINE_LIMIT)) {
+    const trimmed = text.trim();
+    if (trimmed === '') continue;
+    location = `${name}, line ${number}`;
+    const record = atLocation(() => parser.parse(trimmed, number));
+    if (record !== null) yield { record, location, fraction: size && endOffset / size };
   }
+  if (location === null)
+    throw invalid(`${name} is empty`, 'check that the command that wrote it succeeded');
+  atLocation(() => parser.end());
 }
 
-/** Yields several lines at a time, and adds their size to `totals`. */
+function* definitionLines({ libraries, indexes }: Definitions): Iterable<ControlLine> {
+  const toJson = (bytes: Uint8Array) => toJsonBytes(asBuffer(bytes));
+  for (const code of libraries) yield { rkv: 'library', code: toJson(code) };
+  for (const { name, args } of indexes)
+    yield { rkv: 'index', name: toJson(fromByteKey(name)), args: args.map(toJson) };
+}
+
+/**
+ * Yields several lines at a time, and adds their size to `totals`. If `records` throws, the output lacks its trailer.
+ *
+ * @param definitions - Read after the last record.
+ */
 export async function* writeNdjson(
   records: AsyncIterable<KeyRecord>,
+  definitions: Definitions,
   totals: Totals,
 ): AsyncGenerator<string> {
+  const counted = (text: string): string => {
+    totals.bytes += Buffer.byteLength(text);
+    return text;
+  };
+  yield counted(`${HEADER}\n`);
   let text = '';
   for await (const record of records) {
-    const line = `${JSON.stringify(record)}\n`;
-    text += line;
-    totals.bytes += Buffer.byteLength(line);
+    text += `${JSON.stringify(record)}\n`;
     if (text.length < OUTPUT_CHUNK_LENGTH) continue;
-    yield text;
+    yield counted(text);
     text = '';
   }
-  yield text;
+  for (const line of definitionLines(definitions)) text += `${JSON.stringify(line)}\n`;
+  yield counted(`${text}${TRAILER}\n`);
 }

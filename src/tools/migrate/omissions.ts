@@ -33,4 +33,19 @@ const MODULE_TYPES: Readonly<Record<string, string>> = {
 export const moduleOmission = (name: string): string =>
   MODULE_TYPES[name] ?? `any data that the module ${name} keeps outside keys`;
 
+/** What an application is expected to do without, or that may not exist at all. */
+const NOTES: ReadonlySet<string> = new Set([
+  OMISSIONS.hiddenIndexOptions,
+  OMISSIONS.producers,
+  OMISSIONS.scripts,
+  OMISSIONS.users,
+  OMISSIONS.eviction,
+  OMISSIONS.notifications,
+  OMISSIONS.ackedTrim,
+  OMISSIONS.floatRounding,
+]);
+
+/** Whether an omission is of indexes, libraries or a module's data, which need `--skip-unsupported`, as keys do. */
+export const isLostData = (omission: string): boolean => !NOTES.has(omission);
+
 export const describeOmission = (omission: string): string => `not carried over: ${omission}`;

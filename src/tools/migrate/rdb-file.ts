@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { bytesField, decodeBytesField, formatTimestamp } from '../../api/kv-json.js';
 import { MAX_KEY_BYTES, MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { replyError } from '../../api/reply.js';
-import { toByteKey } from '../../common/bytes.js';
+import { fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
 import { decodeDocument } from '../../kv/encodings/rdb-json.js';
@@ -30,6 +30,7 @@ import { moduleOmission, OMISSIONS } from './omissions.js';
 import {
   CHUNK_BYTES,
   CHUNK_ITEMS,
+  type Definitions,
   describeKey,
   type KeyRecord,
   parseTime,
@@ -63,6 +64,16 @@ const EXPIRY_SECONDS = 253;
 const SELECT_DATABASE = 254;
 const END = 255;
 
+/**
+ * The auxiliary field in which an export holds a search index. Its value is a sequence of RDB strings: the
+ * name and the arguments of FT.CREATE. Redis and Valkey ignore fields that they do not know.
+ */
+const INDEX_FIELD = 'rkv-index';
+/** Either auxiliary field, with the integer 1, marks the RDB preamble of an append-only file. */
+const AOF_FIELDS = ['aof-preamble\xc0\x01', 'aof-base\xc0\x01'];
+/** Redis writes that field first, after a few other short ones. */
+const AOF_FIELD_WITHIN_BYTES = 512;
+
 /** Returns null unless the file starts like an RDB file. */
 export function rdbVersion(file: ByteSource): number | null {
   const match = /^(?:REDIS|VALKEY)(\d+)$/.exec(toByteKey(file.subarray(0, HEADER_BYTES)));
@@ -71,6 +82,11 @@ export function rdbVersion(file: ByteSource): number | null {
 
 const damaged = (name: string, reason: string): RkvError =>
   new RkvError('USAGE', `${name} is damaged or truncated: ${reason}`);
+
+export const appendOnlyFileError = (name: string, kind: string): RkvError =>
+  new RkvError('USAGE', `${name} is ${kind}, and rkv cannot replay its commands`, {
+    hint: 'start Redis with its append-only files, and use rkv import --from, or SAVE and import that dump.rdb',
+  });
 
 const hasChecksum = (file: ByteSource): boolean =>
   (rdbVersion(file) ?? 0) >= FIRST_VERSION_WITH_CHECKSUM;
@@ -95,7 +111,12 @@ export async function verifyRdb(
   if (!hasChecksum(file)) return;
   const end = checksumPosition(file);
   const footer = file.subarray(end - 1, end + CHECKSUM_BYTES);
-  if (end <= HEADER_BYTES || footer[0] !== END) throw damaged(name, 'its end is missing');
+  if (end <= HEADER_BYTES || footer[0] !== END) {
+    const start = toByteKey(file.subarray(0, AOF_FIELD_WITHIN_BYTES));
+    throw AOF_FIELDS.some((field) => start.includes(field))
+      ? appendOnlyFileError(name, 'an append-only file (AOF) with an RDB preamble')
+      : damaged(name, 'its end is missing');
+  }
   const expected = footer.readBigUInt64LE(1);
   // The server was configured with `rdbchecksum no`.
   if (expected === 0n) return;
@@ -158,6 +179,17 @@ function readValue(rdbType: number, version: number, reader: RdbReader): RdbValu
   );
 }
 
+function readAuxField(reader: RdbReader, { onOmitted, onIndex }: ReadOptions): void {
+  const [field, value] = [toByteKey(reader.string()), reader.string()];
+  if (field === 'lua') onOmitted?.(OMISSIONS.scripts);
+  if (field !== INDEX_FIELD) return;
+  const strings = new RdbReader(value);
+  const name = toByteKey(strings.string());
+  const args: Buffer[] = [];
+  while (!strings.ended) args.push(strings.string());
+  onIndex?.({ name, args });
+}
+
 /** Skips what follows an opcode that has no effect on the keys. Returns false for any other byte. */
 function skipMetadata(
   opcode: number,
@@ -167,10 +199,7 @@ function skipMetadata(
 ): boolean {
   if (opcode === FREQUENCY) reader.byte();
   else if (opcode === IDLE) reader.uint64();
-  else if (opcode === AUX) {
-    if (toByteKey(reader.string()) === 'lua') onOmitted?.(OMISSIONS.scripts);
-    reader.string();
-  } else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);
+  else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);
   else if (opcode === SLOT_INFO) skip([reader.number(), reader.number(), reader.number()]);
   else if (opcode === MODULE_AUX) {
     const fields = new ModuleReader(reader);
@@ -222,7 +251,7 @@ function* toSuspectRecords(
 function* readKey(
   reader: RdbReader,
   state: { rdbType: number; version: number; database: number; expiry: number | null },
-  { database: onlyDatabase, hasTargetDatabase, onUnsupported, onChecked }: ReadOptions,
+  { database: onlyDatabase, hasTargetDatabase, onUnsupported, onChecked, onDatabase }: ReadOptions,
 ): Iterable<KeyRecord | null> {
   const { rdbType, version, database, expiry } = state;
   const key = reader.string();
@@ -232,6 +261,7 @@ function* readKey(
     ...bytesField('key', key),
   });
   const isWanted = database === (onlyDatabase ?? database);
+  if (isWanted) onDatabase?.(database);
   const reject = (reason: string): void => {
     if (isWanted)
       onUnsupported(new RkvError('LIMIT', `${describeKey(header())}: ${reason}`), header());
@@ -277,6 +307,7 @@ export async function* readRdb(
       else if (opcode === EXPIRY_MS) expiry = reader.time() ?? 0;
       else if (opcode === EXPIRY_SECONDS) expiry = 1000 * reader.take(4).readUInt32LE();
       else if (opcode === FUNCTION) options.onLibrary(reader.string());
+      else if (opcode === AUX) readAuxField(reader, options);
       else if (!skipMetadata(opcode, version, reader, options)) {
         const state = { rdbType: opcode, version, database, expiry };
         expiry = null;
@@ -332,18 +363,14 @@ export interface RdbOptions {
   readonly directory?: string | undefined;
 }
 
-/** Writes the libraries and the keys, and returns the lowest RDB version that can hold them. */
+/** Writes the keys, and returns the lowest RDB version that can hold them. */
 async function writeKeys(
   body: SeekableFile,
   records: AsyncIterable<KeyRecord>,
-  libraries: readonly Uint8Array[],
   totals: Totals,
   { target, directory }: RdbOptions,
 ): Promise<number> {
-  let version: number = RDB_VERSIONS[libraries.length > 0 ? 'redis-7.0' : 'redis-6.2'];
-  if (version > target) throw new RkvError('USAGE', 'function libraries need Redis 7.0');
-  for (const code of libraries)
-    for (const chunk of [Buffer.of(FUNCTION), ...encodeString(code)]) body.append(chunk);
+  let version: number = RDB_VERSIONS['redis-6.2'];
   let selected = -1;
   // A value starts with its number of elements, which is known only after its last part.
   let parts: SeekableFile | null = null;
@@ -386,25 +413,40 @@ async function writeKeys(
   }
 }
 
+function* encodeDefinitions({ libraries, indexes }: Definitions): Iterable<Uint8Array> {
+  for (const { name, args } of indexes) {
+    const value = Buffer.concat(
+      [fromByteKey(name), ...args].flatMap((arg) => [...encodeString(arg)]),
+    );
+    yield* [Buffer.of(AUX), ...encodeString(Buffer.from(INDEX_FIELD)), ...encodeString(value)];
+  }
+  for (const code of libraries) yield* [Buffer.of(FUNCTION), ...encodeString(code)];
+}
+
 /**
  * Yields an RDB file of the lowest version that can hold the keys, so that as many servers as possible
  * load it. The version is in the header, so the keys go to a temporary file first.
  *
- * @param libraries - The code of each function library.
+ * @param definitions - Read after the last record.
  * @throws {RkvError} `USAGE` if the target cannot hold a key or a library.
  */
 export async function* writeRdb(
   records: AsyncIterable<KeyRecord>,
-  libraries: readonly Uint8Array[],
+  definitions: Definitions,
   totals: Totals,
   options: RdbOptions,
 ): AsyncGenerator<Buffer> {
   const body = SeekableFile.temporary(options.directory);
   try {
-    const version = await writeKeys(body, records, libraries, totals, options);
+    let version = await writeKeys(body, records, totals, options);
+    if (definitions.libraries.length > 0) version = Math.max(version, RDB_VERSIONS['redis-7.0']);
+    if (version > options.target) throw new RkvError('USAGE', 'function libraries need Redis 7.0');
     body.append(Buffer.of(END));
     const magic = isValkeyVersion(version) ? 'VALKEY' : 'REDIS';
-    const header = Buffer.from(magic + `${version}`.padStart(HEADER_BYTES - magic.length, '0'));
+    const header = Buffer.concat([
+      Buffer.from(magic + `${version}`.padStart(HEADER_BYTES - magic.length, '0')),
+      ...encodeDefinitions(definitions),
+    ]);
     let checksum = crc64(header);
     yield header;
     for await (const block of body.blocks()) {
@@ -414,7 +456,7 @@ export async function* writeRdb(
     const footer = Buffer.alloc(CHECKSUM_BYTES);
     footer.writeBigUInt64LE(checksum);
     yield footer;
-    totals.bytes = HEADER_BYTES + body.length + CHECKSUM_BYTES;
+    totals.bytes = header.length + body.length + CHECKSUM_BYTES;
   } finally {
     body.close();
   }

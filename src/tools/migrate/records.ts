@@ -10,6 +10,7 @@ import { decodeBytesField } from '../../api/kv-json.js';
 import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
+import type { IndexDefinition } from '../../storage/store/index/types.js';
 
 const strict = <Properties extends TProperties>(properties: Properties) =>
   Type.Object(properties, { additionalProperties: false });
@@ -95,6 +96,18 @@ export const RECORD_SCHEMAS = {
   }),
 };
 
+/**
+ * The lines of an export that hold no key. Other properties are ignored, so that a filter such as
+ * `jq '.database = 1'` may change every line.
+ */
+export const CONTROL_SCHEMAS = {
+  begin: Type.Object({ rkv: Type.Literal('begin') }),
+  end: Type.Object({ rkv: Type.Literal('end') }),
+  library: Type.Object({ rkv: Type.Literal('library'), code: JsonBytes }),
+  index: Type.Object({ rkv: Type.Literal('index'), name: JsonBytes, args: Type.Array(JsonBytes) }),
+};
+
+export type ControlLine = Static<(typeof CONTROL_SCHEMAS)[keyof typeof CONTROL_SCHEMAS]>;
 export type JsonBytes = Static<typeof JsonBytes>;
 export type HashField = Static<typeof HashField>;
 export type StreamItem = Static<typeof StreamItem>;
@@ -113,8 +126,16 @@ export interface SourceRecord {
 
 export type KeyName = Pick<KeyRecord, 'database' | 'key' | 'keyBase64'>;
 
+/** What an export holds besides keys. */
+export interface Definitions {
+  /** The code of each function library. */
+  readonly libraries: Uint8Array[];
+  /** Each name, with the arguments that follow it in FT.CREATE. */
+  readonly indexes: Pick<IndexDefinition, 'name' | 'args'>[];
+}
+
 export interface ReadOptions {
-  /** The only database to read from a server or an RDB file. */
+  /** The only database to read. */
   readonly database?: number | null;
   /** Whether the keys go to another database, so that the source's number does not matter. */
   readonly hasTargetDatabase: boolean;
@@ -126,7 +147,14 @@ export interface ReadOptions {
   readonly onOmitted?: ((omission: string) => void) | undefined;
   /** Called with the code of each function library. */
   readonly onLibrary: (code: Buffer) => void;
+  /** Called with each search index of a file that `rkv export` wrote. */
+  readonly onIndex?: (index: Definitions['indexes'][number]) => void;
+  /** Called with the database of each key that is read from a file, even if `onChecked` omits the key. */
+  readonly onDatabase?: (database: number) => void;
 }
+
+/** Reads a source's records from the start, each time that it is called. */
+export type RecordReader = (options: ReadOptions) => AsyncIterable<SourceRecord>;
 
 export interface Totals {
   keys: number;
@@ -148,14 +176,25 @@ export const fromJsonBytes = (json: JsonBytes): Buffer =>
 export const toScore = (score: number): number | 'inf' | '-inf' =>
   Number.isFinite(score) ? score : score > 0 ? 'inf' : '-inf';
 
-const RFC_3339 = /^(\d{4}|\+\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
+/** RFC 3339, and the offsets `+0000` and `+00`, which `strftime` and PostgreSQL write. */
+const TIME =
+  /^(?<date>(?:\d{4}|\+\d{6})-\d\d-\d\d)[T ](?<clock>\d\d:\d\d:\d\d(?:\.\d+)?) ?(?<zone>Z|[+-]\d\d(?::?\d\d)?)?$/i;
 
 /** The inverse of `formatTimestamp`. Returns positive Unix milliseconds, or throws `USAGE`. */
 export function parseTime(text: string): number {
   // Only times beyond the range of `Date` are written as a number.
-  const time = RFC_3339.test(text) ? Date.parse(text) : Number(/^\d{16}$/.exec(text)?.[0]);
-  if (Number.isSafeInteger(time)) return Math.max(time, 1);
-  throw new RkvError('USAGE', `'${text.slice(0, 64)}' is not a time such as 2030-01-01T00:00:00Z`);
+  if (/^\d{16}$/.test(text) && Number.isSafeInteger(Number(text))) return Math.max(Number(text), 1);
+  const invalid = (reason: string) => new RkvError('USAGE', `'${text.slice(0, 64)}' ${reason}`);
+  const { date, clock = '', zone } = TIME.exec(text)?.groups ?? {};
+  if (date === undefined) throw invalid('is not a time such as 2030-01-01T00:00:00Z');
+  if (zone === undefined) throw invalid('has no time zone; add Z or an offset such as +01:00');
+  const offset = zone.length === 1 ? 'Z' : `${zone.slice(0, 3)}:${zone.slice(3).slice(-2) || '00'}`;
+  const time = Date.parse(`${date}T${clock}${offset}`);
+  // `Date` rolls February 30 and 24:00 over to a later day.
+  const isRolledOver =
+    new Date(date).getUTCDate() !== Number(date.slice(-2)) || clock.startsWith('24');
+  if (Number.isNaN(time) || isRolledOver) throw invalid('is not a possible date and time');
+  return Math.max(time, 1);
 }
 
 export function describeKey({ key, keyBase64, database = 0 }: KeyName): string {

@@ -69,8 +69,12 @@ class ReplicaSocket {
     return line.trimEnd();
   }
 
-  /** Requests the stream after `offset`, or a snapshot for the ID `?`. Returns the words of the reply. */
-  async handshake(replicationId: string, offset: number): Promise<string[]> {
+  /**
+   * Requests the stream after `offset`, or a snapshot for the ID `?`. Returns the words of the reply.
+   *
+   * @param isRdbOnly - Asks the master not to buffer the commands that follow the snapshot.
+   */
+  async handshake(replicationId: string, offset: number, isRdbOnly = false): Promise<string[]> {
     const master = this.#master;
     if (master.username || master.password) {
       this.send('AUTH', master.username || 'default', master.password);
@@ -80,6 +84,11 @@ class ReplicaSocket {
     // Valkey otherwise uses an old RDB format, and fails on field expiry. Redis rejects the option.
     this.send('REPLCONF', 'version', VALKEY_VERSION);
     await this.readLine();
+    if (isRdbOnly) {
+      // A master before Redis 6.2 rejects this, and still sends a snapshot.
+      this.send('REPLCONF', 'rdb-only', 1);
+      await this.readLine();
+    }
     this.send('REPLCONF', 'capa', 'eof', 'capa', 'psync2');
     let reply = await this.readLine();
     if (reply === '+OK') {
@@ -95,6 +104,26 @@ class ReplicaSocket {
         hint: 'allow PSYNC and REPLCONF, or stop the writes and import offline: rkv import dump.rdb',
       },
     );
+  }
+
+  /**
+   * Appends the RDB file that follows `+FULLRESYNC` to an empty `file`.
+   *
+   * @param onProgress - Gets the size of the snapshot. A diskless master does not announce it, and it is
+   *   then infinite until the end.
+   */
+  async readSnapshot(file: SeekableFile, onProgress: (size: number) => void): Promise<void> {
+    const header = await this.readLine();
+    const [, announced, endMarker = ''] = /^\$(?:(\d+)|EOF:(.+))$/.exec(header) ?? [];
+    if (!announced && !endMarker) throw sourceError(this.#master, new ReplyError(header));
+    const size = Number(announced ?? Infinity);
+    // Nothing follows the marker until the first ACK. The RDB reader ignores it.
+    const tail = () => file.subarray(Math.max(0, file.length - endMarker.length), file.length);
+    while (announced ? file.length < size : tail().toString() !== endMarker) {
+      onProgress(size);
+      file.append(await this.read(size - file.length));
+    }
+    onProgress(file.length);
   }
 
   close(reason = 'the connection was closed'): void {
@@ -136,6 +165,25 @@ export async function* readBacklog(master: RedisMaster, start: Position) {
       offset += bytes.length;
       yield bytes;
     }
+  } finally {
+    socket.close();
+  }
+}
+
+/**
+ * Makes a master fork, and appends its snapshot to an empty `file`. See `ReplicaSocket.readSnapshot`.
+ *
+ * @throws {RkvError} `NOT_ALLOWED` if the master refuses replication.
+ */
+export async function downloadSnapshot(
+  master: RedisMaster,
+  file: SeekableFile,
+  onProgress: (size: number) => void,
+): Promise<void> {
+  const socket = new ReplicaSocket(master);
+  try {
+    await socket.handshake('?', 0, true);
+    await socket.readSnapshot(file, onProgress);
   } finally {
     socket.close();
   }
@@ -312,18 +360,9 @@ export class ReplicationLink {
   async #receiveSnapshot(socket: ReplicaSocket, file: SeekableFile): Promise<void> {
     this.snapshot = file;
     this.state = 'receiving';
-    const header = await socket.readLine();
-    const [, size, endMarker] = /^\$(?:(\d+)|EOF:(.+))$/.exec(header) ?? [];
-    if (size !== undefined) {
-      this.snapshotBytes = Number(size);
-      while (file.length < this.snapshotBytes)
-        file.append(await socket.read(this.snapshotBytes - file.length));
-    } else if (endMarker !== undefined) {
-      // Nothing follows the marker until the first ACK. The RDB reader ignores it.
-      const tail = () => file.subarray(Math.max(0, file.length - endMarker.length), file.length);
-      while (tail().toString() !== endMarker) file.append(await socket.read());
-      this.snapshotBytes = file.length;
-    } else throw sourceError(this.#master as RedisMaster, new ReplyError(header));
+    await socket.readSnapshot(file, (size) => {
+      this.snapshotBytes = size;
+    });
     await file.sync();
   }
 

@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { RkvError } from '../../common/errors.js';
@@ -106,7 +106,12 @@ export class SeekableFile implements ByteSource {
     try {
       return run();
     } catch (error) {
-      throw fileError(action, this.#path, error);
+      const converted = fileError(action, this.#path, error);
+      const isInTmpdir = this.#isBuffered && dirname(this.#path) === tmpdir();
+      if (!isInTmpdir || !(converted instanceof RkvError)) throw converted;
+      throw new RkvError(converted.code, converted.message, {
+        hint: 'set TMPDIR to a writable directory with room for a copy of the data',
+      });
     }
   }
 }

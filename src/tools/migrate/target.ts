@@ -6,7 +6,7 @@ import { RkvError } from '../../common/errors.js';
 import { readCheckpoint } from './checkpoint.js';
 
 /** A status request waits for frozen nodes for a share of its timeout. */
-const STATUS_TIMEOUT_MS = 10_000;
+export const STATUS_TIMEOUT_MS = 10_000;
 
 /** Resolves to undefined if the user is not allowed to make the call. */
 export const ifAllowed = <T>(call: Promise<T>): Promise<T | undefined> =>
@@ -26,15 +26,15 @@ export async function isPartlyRestored(client: Client, only?: number): Promise<b
 }
 
 /**
- * Runs `read`, and makes sure that it has not seen a partly loaded import.
+ * Makes sure that a read of the keys does not see a partly loaded import. Call it before the read.
  *
- * @throws {RkvError} `NOT_READY`.
+ * @returns The check to run after the read.
+ * @throws {RkvError} `NOT_READY`, as does that check.
  */
-export async function withCompleteKeys<T>(
+export async function checkCompleteKeys(
   client: Client,
   warn: (message: string) => void,
-  read: () => Promise<T>,
-): Promise<T> {
+): Promise<() => Promise<void>> {
   const open = await ifAllowed(readCheckpoint(client)).catch((error: RkvError) => {
     // The keys stay readable while the metadata group is down.
     if (!error.retryable || error.code === 'UNREACHABLE') throw error;
@@ -44,12 +44,12 @@ export async function withCompleteKeys<T>(
     throw new RkvError('NOT_READY', 'the cluster has only part of the keys that it is importing', {
       hint: 'wait until rkv migrate follow has copied them',
     });
-  const result = await read();
-  if (!open) return result;
-  const latest = await client.admin.backup.getRestore();
-  if (latest?.id === open.id && latest.phase !== 'aborting' && latest.phase !== 'aborted')
-    return result;
-  throw new RkvError('NOT_READY', 'the import was aborted or restarted meanwhile', {
-    hint: 'run this again',
-  });
+  return async () => {
+    if (!open) return;
+    const latest = await client.admin.backup.getRestore();
+    if (latest?.id === open.id && latest.phase !== 'aborting' && latest.phase !== 'aborted') return;
+    throw new RkvError('NOT_READY', 'the import was aborted or restarted meanwhile', {
+      hint: 'run this again',
+    });
+  };
 }

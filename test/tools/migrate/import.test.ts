@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MAX_MEMBER_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { RkvError } from '../../../src/common/errors.js';
@@ -39,6 +39,7 @@ function run(lines: readonly (object | string)[], { before, onUnsupported = reth
   return importRecords({ execute, shardOf }, readNdjson(input, 'input'), {
     onUnsupported,
     report: () => undefined,
+    now: () => keyspace.now,
   });
 }
 
@@ -85,12 +86,62 @@ it('fails instead of truncating a value whose staged parts have expired', async 
   expect(keyspace.keys()).toEqual([]);
 });
 
-it('lets the last record of a key win, also if it has expired', async () => {
+it('lets the last record of a key win', async () => {
   await run([...LIST, { key: 'k', value: 'last' }]);
   expect(keyspace.run('get', 'k')).toBe('last');
-  const expired = { field: 'f', value: 'v', expiresAt: '2001-01-01T00:00:00Z' };
-  await run(inParts('hash', expired, expired));
-  expect(keyspace.keys()).toEqual([]);
+});
+
+describe('an expired record', () => {
+  const expiresAt = '2001-01-01T00:00:00Z';
+  const field = { field: 'f', value: 'v', expiresAt };
+  const entry = (id: string) => ({ kind: 'entry', id, fields: ['f', 'v'] });
+  const collections: [string, unknown, unknown][] = [
+    ['list', 'a', 'b'],
+    ['set', 'a', 'b'],
+    ['zset', { member: 'a', score: 1 }, { member: 'b', score: 2 }],
+    ['hash', { field: 'a', value: '' }, { field: 'b', value: '' }],
+    ['stream', entry('1-0'), entry('2-0')],
+  ];
+  const expired = (lines: object[]) => lines.map((line) => ({ ...line, expiresAt }));
+
+  it.each<[string, object[]]>([
+    ['string', expired([{ key: 'k', value: 'v' }])],
+    ['string in parts', expired(inParts('string', 0, 0).map((line) => ({ ...line, value: 'v' })))],
+    ['document', expired([{ key: 'k', type: 'ReJSON-RL', value: '1' }])],
+    ['hash of expired fields', inParts('hash', field)],
+    ['hash of expired fields in parts', inParts('hash', field, field)],
+    ...collections.flatMap(([type, ...elements]): [string, object[]][] => [
+      [type, expired(inParts(type, elements[0]))],
+      [`${type} in parts`, expired(inParts(type, ...elements))],
+    ]),
+  ])('of a %s is counted, and leaves the live key', async (_, lines) => {
+    keyspace.run('set', 'k', 'live');
+    expect(await run([...lines, { key: 'next', value: '' }])).toMatchObject({
+      keys: 1,
+      expired: 1,
+    });
+    expect(keyspace.run('get', 'k')).toBe('live');
+    expect(keyspace.keys().sort()).toEqual(['k', 'next']);
+  });
+
+  it('does not include a hash that still has a field', async () => {
+    const value = [field, { field: 'g', value: 'v' }];
+    expect(await run([{ key: 'k', type: 'hash', value }])).toMatchObject({ keys: 1, expired: 0 });
+    expect(keyspace.run('hkeys', 'k')).toEqual(['g']);
+  });
+
+  it.each([-1, 1])("is judged by the cluster's clock when ours is off by %i days", async (days) => {
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(keyspace.now + days * 86_400_000);
+    onTestFinished(() => clock.mockRestore());
+    const expiring = (key: string, ms: number) => ({
+      key,
+      value: 'new',
+      expiresAt: new Date(keyspace.now + ms).toISOString(),
+    });
+    keyspace.run('mset', 'past', 'old', 'future', 'old');
+    await run([expiring('past', 0), expiring('future', 1)]);
+    expect(keyspace.run('mget', 'past', 'future')).toEqual(['old', 'new']);
+  });
 });
 
 it('skips a whole key if one part is over a limit', async () => {
@@ -236,7 +287,7 @@ it.each<[string, (object | string)[]]>([
   ['line 1: value/0/score: expected a number', inParts('zset', { member: 'm', score: 'x' })],
   ['line 1: part 0 of key "k"', LIST.slice(1)],
   ['line 2: part 1 of key "k"', [LIST[0]!, LIST[2]!]],
-  ['line 3: part 2 of key "k"', LIST.slice(0, 2)],
+  ['line 2: part 2 of key "k"', LIST.slice(0, 2)],
   ['line 1: The ID specified in XADD', stream(ENTRY, ENTRY)],
   ['line 1: The ID specified in XSETID', stream(ENTRY, { ...COUNTERS, lastId: '0-1' })],
   ['line 1: The ID specified in XSETID', stream({ ...COUNTERS, maxDeletedId: '2-0' })],

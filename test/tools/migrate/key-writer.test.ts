@@ -40,8 +40,9 @@ it('replaces the value and its expiry', async () => {
   expect([keyspace.run('llen', 'k'), keyspace.run('ttl', 'k')]).toEqual([2, -1]);
 });
 
-it('deletes the key if its new value has expired', async () => {
+it('keeps the live key if its new value has expired', async () => {
   const { keyspace, replace } = setup();
+  const old = keyspace.run('dump', 'k');
   await replace(1);
-  expect(keyspace.keys()).toEqual([]);
+  expect([keyspace.keys(), keyspace.run('dump', 'k')]).toEqual([['k'], old]);
 });

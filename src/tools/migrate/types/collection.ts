@@ -17,7 +17,9 @@ export const isLargeElement = (item: unknown): boolean =>
   payloadBytes(item) > SUSPECT_ELEMENT_BYTES;
 
 /** Regroups the pages that a server returns into the parts of a record. */
-export async function* pagesToParts(pages: AsyncIterable<Element[]>): AsyncGenerator<ValueFields> {
+export async function* pagesToParts(
+  pages: AsyncIterable<Element[]> | Iterable<Element[]>,
+): AsyncGenerator<ValueFields> {
   let part = 0;
   let rest: Element[] = [];
   for await (const page of pages) {
