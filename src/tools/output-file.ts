@@ -1,7 +1,7 @@
 /** Writes backups and exports, so that an interrupted run leaves no file that looks complete. */
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
-import { type FileHandle, link, lstat, open, rename } from 'node:fs/promises';
+import { type FileHandle, link, lstat, open, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 import { syncDirectory } from '../common/atomic-file.js';
@@ -21,6 +21,11 @@ export function fileError(action: 'read' | 'write', path: string, thrown: unknow
 async function checkTarget(path: string, overwrite: boolean): Promise<void> {
   const existing = await lstat(path).catch(() => null);
   if (existing === null) return;
+  // Follows a link, such as the /dev/fd/63 of a shell's process substitution.
+  if ((await stat(path).catch(() => null))?.isFIFO())
+    throw new RkvError('USAGE', `${path} is a pipe, but the output must be a regular file`, {
+      hint: "'rkv backup create' and 'rkv export' write to a pipe if you pass - and redirect stdout",
+    });
   if (!existing.isFile()) throw new RkvError('USAGE', `${path} is not a regular file`);
   if (!overwrite)
     throw new RkvError('CONFLICT', `${path} already exists`, { hint: '--force replaces it' });
