@@ -53,12 +53,11 @@ function logEvent(event: ArchiverEvent, isStructured: boolean): void {
 }
 
 /** Waits briefly for a cluster that is still starting. */
-async function describeCluster(admin: AdminClient, timeoutMs: number) {
+async function readStatus(admin: AdminClient, timeoutMs: number) {
   const mayPass = ({ retryable }: RkvError): boolean => retryable;
-  return retryFor(Math.min(timeoutMs, STATUS_TIMEOUT_MS), RETRY_MS, mayPass, async () => {
-    const { cluster } = await admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
-    return cluster;
-  });
+  return retryFor(Math.min(timeoutMs, STATUS_TIMEOUT_MS), RETRY_MS, mayPass, () =>
+    admin.status({ timeoutMs: STATUS_TIMEOUT_MS }),
+  );
 }
 
 export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
@@ -145,12 +144,21 @@ export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
       sseKmsKeyId: flags['sse-kms-key-id'],
     });
     try {
-      const cluster = await describeCluster(admin, timeoutMs);
+      const { cluster } = await readStatus(admin, timeoutMs);
       const archive = await Archive.openFor(destination, {
         clusterId: cluster.id,
         clusterName: cluster.name,
       });
-      const archiver = new Archiver({ admin, archive, clock: systemClock, options, onEvent });
+      const dataBytes = async (): Promise<number> =>
+        (await readStatus(admin, timeoutMs)).shards.reduce((sum, { bytes }) => sum + bytes, 0);
+      const archiver = new Archiver({
+        admin,
+        archive,
+        dataBytes,
+        clock: systemClock,
+        options,
+        onEvent,
+      });
       const { result: last } = await runUntilSignal((signal) => archiver.run(signal));
       if (last === null) throw new RkvError('CANCELLED', 'stopped before anything was archived');
       onEvent({

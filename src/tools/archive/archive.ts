@@ -280,8 +280,9 @@ export class Archive {
   async writeFull<T>(
     chain: number,
     fill: (write: (bytes: Buffer) => Promise<void>) => Promise<T>,
+    estimatedBytes?: number,
   ): Promise<T> {
-    const result = await this.#destination.upload(pathOf(chain, FULL), fill);
+    const result = await this.#destination.upload(pathOf(chain, FULL), fill, estimatedBytes);
     // The chain can be restored without the marker, so that is not worth another full backup.
     await this.#destination
       .replace(pathOf(chain, FULL_STORED), Buffer.alloc(0))

@@ -423,20 +423,21 @@ export class Archiver {
 
   /** Copies the backup to the destination, which leaves the chain `restorable` or `abandoned`. */
   async #writeFull(chain: OpenChain, opened: OpenedBackup): Promise<void> {
-    const { admin, archive, clock, options } = this.#context;
+    const { admin, archive, clock, options, dataBytes } = this.#context;
     const { chain: number, startedAt: time } = chain.writer.identity;
     const source = { ...admin.backup, open: async () => opened };
     try {
       // The first segment goes first, since a restore ignores a chain that has no segment.
       while (chain.uploaded === null) await this.#wait(CATCH_UP_POLL_MS);
-      await archive.writeFull(number, (write) => {
+      const fill = (write: (bytes: Buffer) => Promise<void>) => {
         const writeUnlessStopping = async (bytes: Buffer): Promise<void> => {
           if (this.#phase.kind === 'stopping')
             throw new RkvError('CANCELLED', 'the archiver is stopping');
           await write(bytes);
         };
         return writeBackup(source, clock, writeUnlessStopping, options);
-      });
+      };
+      await archive.writeFull(number, fill, await dataBytes?.());
     } catch (thrown) {
       chain.status = 'abandoned';
       await admin.backup.release(opened.manifest.id).catch(() => undefined);

@@ -28,6 +28,8 @@ export interface ArchiverContext {
     readonly backup: Pick<AdminClient['backup'], 'read' | 'release' | 'record'>;
   };
   readonly archive: Archive;
+  /** Returns the size of the cluster's data, which `Destination.upload` needs for a very large backup. */
+  readonly dataBytes?: () => Promise<number>;
   readonly clock: Clock;
   readonly options: ArchiverOptions;
   readonly onEvent: OnEvent;

@@ -29,10 +29,15 @@ export interface Destination {
   create(name: string, data: Buffer): Promise<boolean>;
   /** Creates or overwrites an object. */
   replace(name: string, data: Buffer): Promise<void>;
-  /** Creates an object of any size in bounded memory. If `fill` rejects, so does this, and nothing remains. */
+  /**
+   * Creates a large object in bounded memory. If `fill` rejects, so does this, and nothing remains.
+   *
+   * @param estimatedBytes - Its rough size. S3 needs that for an object of over 156 GiB.
+   */
   upload<T>(
     name: string,
     fill: (write: (bytes: Buffer) => Promise<void>) => Promise<T>,
+    estimatedBytes?: number,
   ): Promise<T>;
   /** Returns a small object, or null if it does not exist. */
   read(name: string): Promise<Buffer | null>;

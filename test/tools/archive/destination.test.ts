@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { isArchiveLocation, openDestination } from '../../../src/tools/archive/open-destination.js';
-import { MAX_PARTS, partBytes } from '../../../src/tools/archive/s3/multipart-upload.js';
 import { expectMode } from '../../support/platform.js';
 import { DATA, describeDestination } from './destination-conformance.js';
 
@@ -64,11 +63,4 @@ it.each([
     code: 'USAGE',
     message: expect.not.stringContaining('secret'),
   });
-});
-
-it('fits 2 TB in the parts of an upload, each of 16 MiB or at most 0.1% of those before it', () => {
-  let total = 0;
-  for (let index = 0; index < MAX_PARTS; total += partBytes(index++))
-    expect(partBytes(index)).toBeLessThanOrEqual(Math.max(2 ** 24, total / 1000));
-  expect(total).toBeGreaterThan(2e12);
 });

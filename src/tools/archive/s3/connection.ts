@@ -1,5 +1,7 @@
 /** Configures the AWS SDK, retries its calls, and translates its errors. */
 import { setMaxListeners } from 'node:events';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { S3, type S3ServiceException } from '@aws-sdk/client-s3';
 import { Backoff } from '../../../common/backoff.js';
@@ -27,6 +29,10 @@ export const DEFAULT_LIMITS: S3Limits = {
 const RETRY = new Backoff(200, 3000);
 /** AWS redirects to the bucket's region, and most other servers expect this one. */
 const DEFAULT_REGION = 'us-east-1';
+
+/** Error codes that ask for a retry whatever their status, which some servers give as 400 or 403. */
+const THROTTLING =
+  /Throttl|SlowDown|TooManyRequests|(Request|Bandwidth)LimitExceeded|PriorRequestNotComplete|^RequestTimeout/;
 
 type SdkError = Error & Partial<Pick<S3ServiceException, '$metadata'>> & { code?: string };
 type Send<T> = (s3: S3, options: { abortSignal: AbortSignal }) => Promise<T>;
@@ -59,6 +65,13 @@ function translate(action: string, cause: SdkError): RkvError {
   if (code === 'ERR_INVALID_URL' || name === 'EndpointError') return error('USAGE', checkEndpoint);
   if (name === 'NoSuchBucket')
     return error('USAGE', `create it, or ${checkEndpoint}`, 'the bucket does not exist');
+  if (name === 'InvalidObjectState')
+    return error(
+      'CONFLICT',
+      "retrieve the chain's objects first, as with 'aws s3api restore-object', and keep lifecycle rules from moving the archive there",
+      'it is in an offline storage class, such as Glacier',
+    );
+  if (THROTTLING.test(name)) return error('OVERLOADED');
   if (status === 507 || /Quota/.test(name)) return error('FULL');
   if (status === 401 || status === 403)
     return error('NOT_ALLOWED', 'docs/deployment.md#s3 lists the permissions that are needed');
@@ -66,11 +79,31 @@ function translate(action: string, cause: SdkError): RkvError {
   if (status === 501)
     return error('USAGE', 'the server must support If-None-Match, and any encryption you ask for');
   // A 409 reports concurrent conditional writes, and a retry finds out which one won.
-  if (status >= 500 || [408, 409, 429].includes(status) || name === 'RequestTimeout')
-    return error('OVERLOADED');
+  if (status >= 500 || [408, 409, 429].includes(status)) return error('OVERLOADED');
   if (status >= 300) return error('USAGE', checkEndpoint);
   const isSilent = name === 'TimeoutError' && code === '';
   return error('UNREACHABLE', checkEndpoint, isSilent ? 'the server does not respond' : reason);
+}
+
+/**
+ * S3 can report a failure in the body of a response with the status 200. The SDK notices that only if
+ * `</Error>` are the very last bytes, and would otherwise take a failed upload for stored, or a failed
+ * listing for empty. This makes it notice despite a final newline.
+ */
+function detectErrorBodies({ middlewareStack }: S3): void {
+  middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        const result = await next(args);
+        const response = result.response as { statusCode: number; body: Readable };
+        if (response.statusCode !== 200 || commandName === 'GetObjectCommand') return result;
+        const body = await buffer(response.body);
+        if (body.toString().trimEnd().endsWith('</Error>')) response.statusCode = 503;
+        response.body = Readable.from([body]);
+        return result;
+      },
+    { step: 'deserialize', priority: 'low' },
+  );
 }
 
 export class S3Connection {
@@ -100,6 +133,7 @@ export class S3Connection {
       expectContinueHeader: false,
       requestHandler: { connectionTimeout: limits.idleMs, socketTimeout: limits.idleMs },
     });
+    detectErrorBodies(this.#s3);
     this.limits = limits;
     setMaxListeners(0, this.#closer.signal);
   }

@@ -1,21 +1,25 @@
 /**
- * Uploads an object of unknown size, with one part in memory. The SDK's `Upload` has a fixed part
- * size, which caps the object's, and gives up after an outage of a second.
+ * Uploads a stream with one part in memory. The SDK's `Upload` gives up after an outage of a second.
  */
 import { createHash } from 'node:crypto';
 import type { CompletedPart, CreateMultipartUploadRequest } from '@aws-sdk/client-s3';
 import { RkvError } from '../../../common/errors.js';
+import { GIB, MIB } from '../../../config/units.js';
 import { nullIfMissing, type S3Connection } from './connection.js';
 
 /** The limit of S3. */
 export const MAX_PARTS = 10_000;
 
-/**
- * The size of a part, counted from 0. The first 4,000 have 16 MiB. The size then doubles every 1,000
- * parts, up to 1 GiB, so that an object can reach 2 TB.
- */
-export const partBytes = (index: number): number =>
-  16 * 1024 * 1024 * 2 ** Math.max(0, Math.floor(index / 1000) - 3);
+const MIN_PART_BYTES = 16 * MIB;
+const MAX_PART_BYTES = GIB;
+/** An object may turn out this many times larger than its estimate. */
+const ESTIMATE_MARGIN = 4;
+
+/** The size of every part but the last. Cloudflare R2 refuses parts of different sizes, so it cannot grow later. */
+export function partBytes(estimatedBytes: number): number {
+  const needed = MIB * Math.ceil((ESTIMATE_MARGIN * estimatedBytes) / MAX_PARTS / MIB);
+  return Math.min(Math.max(needed, MIN_PART_BYTES), MAX_PART_BYTES);
+}
 
 /** The fields of a request that carries `data`. */
 export const payload = (data: Buffer) => ({
@@ -31,11 +35,17 @@ export class MultipartUpload {
   readonly #action: string;
   readonly #id: UploadId;
   readonly #parts: CompletedPart[] = [];
-  #buffer = Buffer.allocUnsafe(partBytes(0));
+  readonly #buffer: Buffer;
   #bufferedBytes = 0;
   #sentBytes = 0;
 
-  private constructor(connection: S3Connection, action: string, id: UploadId) {
+  private constructor(
+    connection: S3Connection,
+    action: string,
+    id: UploadId,
+    estimatedBytes: number,
+  ) {
+    this.#buffer = Buffer.allocUnsafe(partBytes(estimatedBytes));
     this.#connection = connection;
     this.#action = action;
     this.#id = id;
@@ -46,12 +56,13 @@ export class MultipartUpload {
     connection: S3Connection,
     action: string,
     request: CreateMultipartUploadRequest,
+    estimatedBytes: number,
   ): Promise<MultipartUpload> {
     const { Bucket, Key } = request;
     const { UploadId } = await connection.call(action, (s3, options) =>
       s3.createMultipartUpload(request, options),
     );
-    return new MultipartUpload(connection, action, { Bucket, Key, UploadId });
+    return new MultipartUpload(connection, action, { Bucket, Key, UploadId }, estimatedBytes);
   }
 
   async write(bytes: Buffer): Promise<void> {
@@ -69,7 +80,9 @@ export class MultipartUpload {
     const request = { ...this.#id, MultipartUpload: { Parts: this.#parts } };
     await this.#connection.transfer(this.#action, async (s3, options) => {
       try {
-        await s3.completeMultipartUpload(request, options);
+        // The status 200 is sent before the outcome is known, so only the body confirms the object.
+        const { ETag } = await s3.completeMultipartUpload(request, options);
+        if (ETag === undefined) throw new Error('the server did not confirm the upload');
       } catch (thrown) {
         if ((thrown as Error).name !== 'NoSuchUpload') throw thrown;
         // An earlier try may have succeeded without its response.
@@ -90,8 +103,6 @@ export class MultipartUpload {
     await this.#sendPart();
     if (this.#parts.length === MAX_PARTS)
       throw new RkvError('LIMIT', `cannot ${this.#action}: it exceeds ${this.#sentBytes} bytes`);
-    const bytes = partBytes(this.#parts.length);
-    if (bytes !== this.#buffer.length) this.#buffer = Buffer.allocUnsafe(bytes);
   }
 
   async #sendPart(): Promise<void> {

@@ -75,9 +75,15 @@ export class S3Destination implements Destination {
   async upload<T>(
     name: string,
     fill: (write: (bytes: Buffer) => Promise<void>) => Promise<T>,
+    estimatedBytes = 0,
   ): Promise<T> {
     const action = `write ${this.#url(name)}`;
-    const upload = await MultipartUpload.begin(this.#connection, action, this.#newObject(name));
+    const upload = await MultipartUpload.begin(
+      this.#connection,
+      action,
+      this.#newObject(name),
+      estimatedBytes,
+    );
     try {
       const result = await fill((bytes) => upload.write(bytes));
       await upload.complete();
