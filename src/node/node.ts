@@ -387,7 +387,6 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     randomBytes,
     store: storage.state,
     dataDir: context.dataDir,
-    users: auth.users,
   });
   closers.push(() => backup.close());
   const diagnostics = new Diagnostics(cluster, messenger, slowRequests, context.auditLogger);

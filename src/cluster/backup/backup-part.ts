@@ -4,7 +4,6 @@
  * @see docs/internals/backup.md
  */
 
-import type { UserRecord } from '../../api/users.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
@@ -26,7 +25,6 @@ export interface BackupServiceDeps extends ClusterContext {
   readonly dataDir: Pick<DataDir, 'identity'>;
   readonly messenger: Messenger;
   readonly flushMarks: Pick<FlushMarks, 'releaseAfter'>;
-  readonly users: { records(): Promise<readonly UserRecord[]> };
   readonly randomBytes: (length: number) => Uint8Array;
 }
 
