@@ -3,13 +3,15 @@ import { durationFlag } from '../../src/cli/client-command.js';
 import { ImportCommand, migrationFlags, waitTimeoutFlag } from '../../src/cli/import-command.js';
 import { withTransferProgress } from '../../src/cli/transfer.js';
 
+const EXIT_UNVERIFIED = 5;
 const EXIT_DIFFERENCES = 8;
 
 export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
   static override summary = 'Compare all keys with those of Redis';
   static override description =
     'Reads every key on both sides, and writes nothing. It works while rkv follows Redis, after the cutover, ' +
-    'and after "rkv import". Exits with 8 if any keys differ, or if rkv lacks a function library or a search index.';
+    'and after "rkv import". Exits with 8 if any keys differ, or if rkv lacks a function library or a search index. ' +
+    'Exits with 5 if something could not be compared, such as a key that is written all the time.';
   static override examples = ['<%= config.bin %> migrate verify --from redis://localhost:6379'];
   static override flags = {
     ...migrationFlags,
@@ -27,7 +29,7 @@ export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
 
   async run(): Promise<void> {
     const source = await this.redisOptions(this.flags.from);
-    const { verifyImport } = await import('../../src/tools/migrate/verify.js');
+    const { countDifferences, verifyImport } = await import('../../src/tools/migrate/verify.js');
     const { describeVerification } = await import('../../src/cli/verification-view.js');
     const options = {
       database: this.flags.database,
@@ -41,7 +43,11 @@ export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
       ),
     );
     await this.print(result, { text: () => describeVerification(result) });
-    if (result.differences.length > 0 || result.libraries?.length || result.indexes?.length)
-      this.setExitCode(EXIT_DIFFERENCES);
+    if (result.verified) return;
+    this.setExitCode(countDifferences(result) > 0 ? EXIT_DIFFERENCES : EXIT_UNVERIFIED);
+    if (result.changing > 0)
+      this.note('to verify the changing keys, stop the writes to Redis and run this again');
+    if (result.libraries === null || result.indexes === null)
+      this.note('to verify the rest, allow FUNCTION LIST and FT._LIST on both sides');
   }
 }

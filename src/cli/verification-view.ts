@@ -1,18 +1,11 @@
 /** The text output of `rkv migrate verify`. */
 import { describeKey } from '../tools/migrate/records.js';
-import type { Verification } from '../tools/migrate/verify.js';
+import { countDifferences, type Verification } from '../tools/migrate/verify.js';
 import { count } from './transfer.js';
 
-export function describeVerification({
-  keys,
-  differences,
-  libraries,
-  indexes,
-  changing,
-  changingKeys,
-  truncated,
-}: Verification): string {
-  const total = differences.length + (libraries?.length ?? 0) + (indexes?.length ?? 0);
+export function describeVerification(result: Verification): string {
+  const { keys, differences, libraries, indexes, changing, changingKeys, truncated } = result;
+  const total = countDifferences(result);
   const outcome = `${truncated ? 'stopped after ' : ''}${count(total, 'difference')}`;
   const unverified =
     changing > 0 ? `; ${count(changing, 'key')} changed too often to be verified` : '';

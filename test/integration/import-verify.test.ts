@@ -79,7 +79,7 @@ async function follow(url: string) {
     child.kill('SIGKILL');
     return closed;
   };
-  cleanups.push(() => cluster.rkv('migrate', 'abort'), stop);
+  cleanups.push(() => cluster.rkv('migrate', 'abort', '--without-source'), stop);
   await waitFor('the copy', async () => (await ours.dbsize()) > 0);
   return stop;
 }
@@ -159,6 +159,30 @@ describe.skipIf(!HAS_SERVERS)('without a follower', () => {
       'value: h',
     ]);
     expect((await verify(url, '--ttl-tolerance', '10m', '--skip-unsupported')).found).toEqual([]);
+  });
+
+  it('fails if it may not read the libraries', async () => {
+    const { redis, url } = await startRedis('8.8');
+    await redis.function('LOAD', "#!lua name=l\nredis.register_function('f', function() end)");
+    await run(redis, 'ACL SETUSER mover on nopass ~* +@all -function');
+    expect(await verify(url.replace('//', '//mover@'))).toMatchObject({
+      code: 5,
+      verified: false,
+      libraries: null,
+    });
+  });
+
+  it("does not judge expiry by this machine's clock", async () => {
+    const { redis, url } = await startRedis('6.2');
+    await run(redis, 'SET same v EX 3600; SET lost v EX 3600; SET other a EX 3600');
+    await run(ours, 'SET same v EX 3600; SET other b EX 3600');
+    const preload = sandbox.path('a-day-ahead.cjs');
+    await writeFile(preload, 'const { now } = Date; Date.now = () => now() + 86_400_000;');
+    const { stdout } = await sandbox.rkv(
+      ['migrate', 'verify', '--from', url, '--ttl-tolerance', '1m', '--cluster', cluster.name],
+      { env: { NODE_OPTIONS: `--require ${JSON.stringify(preload)}` } },
+    );
+    expect(stdout).toMatch(/missing: key "lost".*value: key "other".*: 2 differences/s);
   });
 
   it('compares a renumbered database, and stops at 1,000 differences', async () => {
@@ -246,7 +270,8 @@ describe.skipIf(!HAS_SERVERS)('while following', () => {
         return load;
       };
       cleanups.push(stopLoad);
-      expect(await verify(restricted)).toMatchObject({ code: 0, found: [] });
+      const loaded = await verify(restricted);
+      expect(loaded).toMatchObject({ code: loaded.changing > 0 ? 5 : 0, found: [] });
 
       await diverge(redis, 'INCR', 'a');
       await diverge(redis, 'DEL', 'b');

@@ -1,7 +1,13 @@
 /** Compares expiry times in Unix milliseconds, allowing for clocks that differ. */
 
-export const expiresWithin = (expiresAt: number | null, ms: number): boolean =>
-  expiresAt !== null && expiresAt <= Date.now() + ms;
+/**
+ * Returns the source's Unix time in milliseconds. This machine's clock must not decide what is about to
+ * expire: if it were a day ahead, no session with less than a day left would be verified.
+ */
+export type SourceClock = () => number;
+
+export const expiresWithin = (expiresAt: number | null, ms: number, now: SourceClock): boolean =>
+  expiresAt !== null && expiresAt <= now() + ms;
 
 export const isSameExpiry = (
   expected: number | null,

@@ -36,6 +36,8 @@ export interface RedisOptions extends RedisUrl {
   readonly timeoutMs: number;
   /** PEM certificates to trust instead of the default ones. */
   readonly ca?: string | undefined;
+  /** Where `ca` came from, for printed commands. */
+  readonly caFile?: string | undefined;
   /** Set if the address is a Sentinel's. The other credentials are then the master's. */
   readonly sentinel?: { readonly masterName: string; readonly password: string } | undefined;
 }
@@ -382,11 +384,16 @@ export async function findOmissions(masters: readonly RedisMaster[]): Promise<st
   return [...omissions];
 }
 
-/** Returns null if the key has disappeared. */
+/**
+ * Returns null if the key has disappeared.
+ *
+ * @param now - The server's Unix time in milliseconds. Redis 6.2 reports only relative expiry times.
+ */
 export async function inspectKey(
   call: Call,
   key: Buffer,
   hasExpireTime: boolean,
+  now: () => number = Date.now,
 ): Promise<KeyInfo | null> {
   // ioredis encodes a command much faster if it has no Buffers.
   const name = isUtf8(key) ? key.toString() : key;
@@ -396,7 +403,7 @@ export async function inspectKey(
   ]);
   if (type === 'none' || time < -1) return null;
   const expiresAt =
-    time === -1 ? null : Math.min(time + (hasExpireTime ? 0 : Date.now()), Number.MAX_SAFE_INTEGER);
+    time === -1 ? null : Math.min(time + (hasExpireTime ? 0 : now()), Number.MAX_SAFE_INTEGER);
   if (type === 'string') {
     const value = await call<Buffer>('GETRANGE', name, 0, SHORT_STRING_BYTES);
     // The reply is also empty if the key has disappeared.

@@ -26,6 +26,7 @@ import {
   readCheckpoint,
 } from './checkpoint.js';
 import { compareKey, digestIfStream } from './compare-key.js';
+import type { SourceClock } from './expiry-tolerance.js';
 import { clusterDatabase, scanCluster } from './export.js';
 import { isSameIndex, readIndexes } from './indexes.js';
 import { readLibraries } from './libraries.js';
@@ -70,6 +71,8 @@ export interface VerifyOptions {
 
 /** Keys have the number that their database has in rkv. */
 export interface Verification {
+  /** Whether everything was compared, and nothing differs. */
+  verified: boolean;
   /** How many of rkv's keys were compared. */
   keys: number;
   readonly differences: (KeyName & { readonly kind: DifferenceKind })[];
@@ -84,11 +87,24 @@ export interface Verification {
   truncated: boolean;
 }
 
+export const countDifferences = ({ differences, libraries, indexes }: Verification): number =>
+  differences.length + (libraries?.length ?? 0) + (indexes?.length ?? 0);
+
+/** Reads a master's clock once, and adds the time that passes here. */
+async function readClock(client: Client, master: RedisMaster): Promise<SourceClock> {
+  // Unlike TIME, INFO needs no further permission. A proxy may omit the field.
+  const { server_time_usec: micros } = await withRedis(master, (server) => server.info('server'));
+  const startMs = micros === undefined ? client.clusterTime() : Number(micros) / 1000;
+  const offsetMs = startMs - performance.now();
+  return () => Math.floor(offsetMs + performance.now());
+}
+
 /** Connects to one database of each master, on demand. */
 class SourceConnections {
   /** The master of each slot. */
   readonly #owners: RedisMaster[];
   readonly #database: number;
+  readonly #now: SourceClock;
   /** By lane and the master's slots. Lane 0 serves reads, and each of the others one watch. */
   readonly #databases = new Map<string, Promise<RedisDatabase | null>>();
   readonly #connections: RedisConnection[] = [];
@@ -97,8 +113,9 @@ class SourceConnections {
     for (const { call } of this.#connections) call('PING').catch(() => undefined);
   }, PING_INTERVAL_MS);
 
-  constructor(masters: readonly RedisMaster[], database: number) {
+  constructor(masters: readonly RedisMaster[], database: number, now: SourceClock) {
     this.#database = database;
+    this.#now = now;
     this.#owners = Array(SLOTS).fill(masters[0]);
     for (const master of masters)
       for (const [, first, last] of master.slots.matchAll(/(\d+)-(\d+)/g))
@@ -115,7 +132,7 @@ class SourceConnections {
 
   async inspect(key: Buffer, lane = 0): Promise<KeyCopy | null> {
     const server = await this.to(this.#owners[keySlot(key)] as RedisMaster, lane);
-    const info = server && (await inspectKey(server.call, key, server.hasExpireTime));
+    const info = server && (await inspectKey(server.call, key, server.hasExpireTime, this.#now));
     return info && { ...info, server };
   }
 
@@ -203,6 +220,7 @@ export async function verifyImport(
   /** The import that is following Redis, if any. */
   const importId = (await readCheckpoint(client))?.id;
   const result: Verification = {
+    verified: false,
     keys: 0,
     differences: [],
     libraries: [],
@@ -213,7 +231,8 @@ export async function verifyImport(
   };
   /** The differences that the result lists, since a scan may return a key again. */
   const listed = new Set<string>();
-  const tolerance = { ttlMs: options.ttlToleranceMs, lagMs: 0 };
+  const now = await readClock(client, masters[0] as RedisMaster);
+  const tolerance = { ttlMs: options.ttlToleranceMs, lagMs: 0, now };
   /** Each key is scanned twice: in rkv and in Redis. */
   const scans = { done: 0, total: 0, bytes: 0 };
 
@@ -375,10 +394,12 @@ export async function verifyImport(
     }
   for (const database of databases) {
     if (result.truncated) break;
-    const source = new SourceConnections(masters, database);
+    const source = new SourceConnections(masters, database, now);
     const target = clusterDatabase(client, options.database ?? database);
     await verifyDatabase({ source, target }).finally(() => source.close());
   }
+  const isComplete = result.changing === 0 && result.libraries !== null && result.indexes !== null;
+  result.verified = isComplete && countDifferences(result) === 0;
   // A new copy empties rkv, and a deposed master no longer sees the writes. Both void the result.
   const isSameImport = (await readCheckpoint(client))?.id === importId;
   if (isSameImport && isDeepStrictEqual(await findMasters(redis), masters)) return result;

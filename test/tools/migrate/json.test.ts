@@ -194,7 +194,7 @@ it.each<[source: string, difference: string | null, target?: string]>([
       bytes: 0,
       server: { database: 0, hasFieldExpiry: true, call: (async () => Buffer.from(json)) as Call },
     });
-    const tolerance = { ttlMs: 0, lagMs: 0 };
+    const tolerance = { ttlMs: 0, lagMs: 0, now: Date.now };
     expect(await compareKey(copy(source), copy(target), tolerance)).toBe(difference);
   },
 );

@@ -21,7 +21,7 @@ import {
   type Matches,
   pagesToParts,
 } from './collection.js';
-import type { KeyCopy, ValueType } from './value-type.js';
+import type { Comparison, KeyCopy, ValueType } from './value-type.js';
 
 async function* readPages(key: SourceKey): AsyncGenerator<HashField[]> {
   for await (const items of key.scan('HSCAN')) {
@@ -69,7 +69,7 @@ function hashBatches(fields: readonly HashField[]): Operation[][] {
 async function matchFields(
   fields: readonly HashField[],
   { key, server }: KeyCopy,
-  ttlMs: number,
+  { ttlMs, now }: Comparison<'hash'>,
 ): Promise<Matches> {
   const names = fields.map(({ field }) => fromJsonBytes(field));
   const [values, times] = await Promise.all([
@@ -83,7 +83,7 @@ async function matchFields(
     const expiresAt = field.expiresAt ? parseTime(field.expiresAt) : null;
     const time = times[i] ?? -1;
     const isGone = values[i] === null || time < -1;
-    if (isGone && expiresWithin(expiresAt, ttlMs)) continue;
+    if (isGone && expiresWithin(expiresAt, ttlMs, now)) continue;
     if (!values[i]?.equals(fromJsonBytes(field.value))) return 'value';
     if (!isSameExpiry(expiresAt, time < 0 ? null : time, ttlMs)) return 'expiry';
     count++;
@@ -103,7 +103,5 @@ export const HASH_TYPE: ValueType<'hash'> = {
     })),
   write: ({ value }) => toChunks(value).flatMap(hashBatches),
   compare: (comparison) =>
-    compareMembers(comparison, 'HLEN', ({ value }, other) =>
-      matchFields(value, other, comparison.ttlMs),
-    ),
+    compareMembers(comparison, 'HLEN', ({ value }, other) => matchFields(value, other, comparison)),
 };

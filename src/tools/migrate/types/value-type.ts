@@ -1,6 +1,7 @@
 /** What import, export and verification need to know about a type of value. */
 
 import type { RdbItems, RdbValue } from '../../../kv/encodings/rdb-object.js';
+import type { SourceClock } from '../expiry-tolerance.js';
 import type { Operation } from '../operations.js';
 import type { KeyRecord } from '../records.js';
 import type { KeyInfo, SourceDatabase, SourceKey } from '../source-key.js';
@@ -31,6 +32,7 @@ export interface Comparison<Name extends TypeName> {
   readonly target: KeyCopy;
   /** How much expiry times may differ, in milliseconds. */
   readonly ttlMs: number;
+  readonly now: SourceClock;
   readonly read: (copy: KeyCopy) => AsyncIterable<RecordOf<Name>>;
 }
 
