@@ -62,6 +62,8 @@ export interface StartRestoreRequest {
   readonly streamId?: string;
   /** If set, the start fails unless this restore is the one being loaded. 0 stands for none. */
   readonly replaces?: number;
+  /** Makes an import refuse reads, until its start is repeated without this. */
+  readonly isCopying?: boolean;
   /** All revisions in the restored cluster will be higher. */
   readonly revision: number;
   /** From the manifest. */
@@ -69,7 +71,7 @@ export interface StartRestoreRequest {
 }
 
 /**
- * The backup ID of an import: a restore that allows reads, and is loaded by commands. See
+ * The backup ID of an import: a restore that is loaded by commands, and allows reads after its copy. See
  * docs/internals/migration.md.
  */
 export const IMPORT_BACKUP_ID = 'import';
@@ -98,7 +100,7 @@ export const isUnfinished = ({ phase }: RestoreSummary): boolean =>
 export const restoreInProgress = (restore: RestoreSummary): RkvError =>
   restore.backupId === IMPORT_BACKUP_ID
     ? new RkvError('CONFLICT', 'an import from a Redis server is unfinished', {
-        hint: 'to end it, run rkv migrate cutover --from URL, or rkv migrate abort',
+        hint: 'to end it, run rkv migrate cutover --from URL, or rkv migrate abort --from URL',
       })
     : new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
         hint: 'rerun that restore, or discard it with: rkv backup abort-restore',

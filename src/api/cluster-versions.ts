@@ -44,3 +44,6 @@ export const UID_CLUSTER_VERSION = 15;
  * Such a cluster does not rise to this version until all its nodes have registered a common credential.
  */
 export const PEER_AUTH_CLUSTER_VERSION = 15;
+
+/** Restore markers whose `importPhase` is `copying`. */
+export const IMPORT_COPY_CLUSTER_VERSION = 15;

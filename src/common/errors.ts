@@ -65,7 +65,10 @@ export const ERRORS = {
   NOT_ALLOWED: refused(4, 'the operation is not allowed'),
   NO_LEADER: transient(5, 'the shard has no leader'),
   NOT_READY: transient(5, 'the node or shard did not become ready in time'),
-  RESTORING: refused(5, 'the cluster is closed until a backup is fully restored'),
+  RESTORING: refused(
+    5,
+    'the cluster is closed until a backup is fully restored, or a migration has copied its keys',
+  ),
   OVERLOADED: transient(5, 'too many requests are queued; retry later'),
   FULL: transient(5, 'free disk space is below the reserve'),
   OUTPUT_LOST: unknown(5, 'the command completed, but there is no disk space for its output'),
@@ -82,7 +85,7 @@ export const ERRORS = {
   CONFLICT: refused(7, 'the operation conflicts with the current state'),
   IMPORTING: refused(
     7,
-    'the cluster is read-only while it follows a Redis server; run rkv migrate cutover --from URL, or rkv migrate abort',
+    'the cluster is read-only while it follows a Redis server; run rkv migrate cutover --from URL, or rkv migrate abort --from URL',
   ),
   IMPORT_CONFLICT: refused(7, 'another importer has changed the checkpoint'),
   IMPORT_ENDED: refused(7, 'the import was finished, aborted or restarted'),

@@ -206,6 +206,10 @@ export type Operation =
       readonly revision: Revision;
       readonly timeShiftMs: number;
       readonly isImport?: boolean;
+      /** Closes the buckets of a new import to readers too. */
+      readonly startsCopy?: boolean;
+      /** Opens the buckets that an earlier start of this import has closed to readers. */
+      readonly endsCopy?: boolean;
       /** Set in a second round, once every shard has closed its buckets. */
       readonly clearsIdempotencyRecords?: boolean;
       readonly items: readonly BucketItem[];

@@ -131,9 +131,13 @@ export class Reader {
     return result.kind === 'locked' && read.onLocked === 'fail' ? completed(read, null) : result;
   }
 
-  #isRestoring(buckets: BucketRange): boolean {
-    const marker = this.#shard.locks.findOpenRestore(buckets);
-    return marker !== undefined && !marker.isImport;
+  /** @param isCount - A restore allows DBSIZE. */
+  #isRestoring(buckets: BucketRange, isCount = false): boolean {
+    for (const [bucket, { hasEnded, importPhase }] of this.#shard.locks.restores) {
+      const isClosed = importPhase === undefined ? !isCount : importPhase === 'copying';
+      if (!hasEnded && isClosed && contains(buckets, bucket)) return true;
+    }
+    return false;
   }
 
   /** Each attempt starts over on the latest applied state, so the result is a consistent view. */
@@ -180,7 +184,7 @@ export class Reader {
     const buckets = coveredBuckets(bucketRange(read), state.descriptor.range);
     if (buckets === null) return { kind: 'moved' };
     const isCount = read.kind === 'command' && read.name === 'dbsize';
-    if (!isCount && this.#isRestoring(buckets)) return Promise.reject(replyError(RESTORING.reply));
+    if (this.#isRestoring(buckets, isCount)) return Promise.reject(replyError(RESTORING.reply));
     if (waitsForLocks(read)) {
       const table = this.#shard.locks;
       const now = Math.max(time.now, state.descriptor.clusterTime);

@@ -13,6 +13,7 @@ import {
   restoreInProgress,
   type StartRestoreRequest,
 } from '../../api/backup.js';
+import { IMPORT_COPY_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import {
   IDEMPOTENCY_DATABASE,
   MAX_USER_DATABASE,
@@ -179,7 +180,7 @@ export class RestoreService {
     } else if (mustRestart(request, restore))
       restore = await this.#create(restore, request, deadline);
     if (restore.backupId !== request.backupId) throw restoreInProgress(restore);
-    if (restore.phase === 'loading') await this.#closeBuckets(restore, deadline);
+    if (restore.phase === 'loading') await this.#closeBuckets(restore, request, deadline);
     return restore;
   }
 
@@ -280,10 +281,23 @@ export class RestoreService {
     return this.#update(previous, restore, deadline);
   }
 
-  async #closeBuckets(restore: RestoreState, deadline: MonoMs): Promise<void> {
+  async #closeBuckets(
+    restore: RestoreState,
+    { isCopying = false }: StartRestoreRequest,
+    deadline: MonoMs,
+  ): Promise<void> {
     const { id: restoreId, timeShiftMs } = restore;
     const revision = restore.revision as Revision;
-    const start = { restoreId, revision, timeShiftMs, isImport: isImport(restore) };
+    const hasCopyMarker = this.#deps.meta.clusterVersion >= IMPORT_COPY_CLUSTER_VERSION;
+    const start = {
+      restoreId,
+      revision,
+      timeShiftMs,
+      isImport: isImport(restore),
+      // These are separate, since another node may already have seen the higher cluster version.
+      startsCopy: isCopying && hasCopyMarker,
+      endsCopy: !isCopying,
+    };
     const outcomes = await this.#send(
       { kind: 'restore-start', ...start, items: ALL_BUCKETS },
       deadline,

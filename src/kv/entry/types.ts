@@ -71,8 +71,8 @@ export interface DatabaseClear extends BucketRange {
 export interface RestoreMarker {
   readonly id: number;
   readonly hasEnded: boolean;
-  /** An import allows reads, and the writes that carry its ID. */
-  readonly isImport?: true | undefined;
+  /** Set for an import, which allows the batches that carry its ID, and reads unless it is `copying`. */
+  readonly importPhase?: 'copying' | 'following' | undefined;
   readonly loadedChunks: number;
   /** Converts the backup's cluster time to this cluster's. */
   readonly timeShiftMs: number;

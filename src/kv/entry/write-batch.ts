@@ -8,11 +8,11 @@ import { revision } from '../../shard/ids.js';
 import {
   byte,
   bytes,
-  constant,
   double,
   flag,
   list,
   nullable,
+  oneOf,
   optional,
   struct,
   text,
@@ -75,7 +75,7 @@ const LOCK_CHANGE = union<LockChange, 'kind'>('kind', {
     marker: struct<RestoreMarker>({
       id: uint(),
       hasEnded: flag,
-      isImport: optional(constant(true)),
+      importPhase: oneOf('import phase', [undefined, 'following', 'copying']),
       loadedChunks: uint(),
       timeShiftMs: double,
     }),

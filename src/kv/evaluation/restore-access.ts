@@ -33,12 +33,14 @@ export function checkRestoreAccess(
 ): TxnAbortedError | null {
   const isOpen = marker?.hasEnded === false;
   if (isImportRole(role))
-    return isOpen && marker.isImport && marker.id === role ? null : IMPORT_ENDED;
+    return isOpen && marker.importPhase && marker.id === role ? null : IMPORT_ENDED;
   if (!isOpen || target === 'no-key') return null;
   // Readiness probes must pass so that the cluster can restart. A restore loads scripts and functions
   // as a client.
   const isUserData = target === 'all-keys' || target.database !== PROBE_DATABASE;
-  if (!marker.isImport) return isUserData ? RESTORING : null;
+  if (!marker.importPhase) return isUserData ? RESTORING : null;
   const isImported = isUserData || isFunctionStore(target) || isCatalog(target);
-  return role === 'writer' && isImported ? IMPORTING : null;
+  if (role === 'writer') return isImported ? IMPORTING : null;
+  // A key that has not been copied yet would appear to be missing.
+  return marker.importPhase === 'copying' && isUserData ? RESTORING : null;
 }

@@ -60,14 +60,22 @@ export class RestoreOperations {
   }
 
   start(operation: OperationOf<'restore-start'>): RestoreEffects {
-    const { restoreId: id, revision, timeShiftMs, isImport, items } = operation;
+    const {
+      restoreId: id,
+      revision,
+      timeShiftMs,
+      isImport,
+      startsCopy,
+      endsCopy,
+      items,
+    } = operation;
     const all = items.map(({ bucket }) => bucket);
     if (all.some((bucket) => this.#hasEnded(bucket, id))) return effects('ended');
     const buckets = all.filter((bucket) => this.#locks.restores.get(bucket)?.id !== id);
     if (buckets.length === 0)
       return operation.clearsIdempotencyRecords
         ? this.#clearIdempotencyRecords(all)
-        : effects('ok');
+        : effects('ok', endsCopy ? this.#endCopy(all) : []);
     // Replacing an unfinished restore deletes its keys without opening the buckets in between.
     const clears = this.#clearLoaded(buckets);
     const kept = buckets.filter((bucket) => !clears.some(({ first }) => first === bucket));
@@ -76,12 +84,12 @@ export class RestoreOperations {
     // The counters include neither proposed writes nor those that a transaction has yet to send.
     const hasProposedWrites = this.#source.revision > this.#state.descriptor.revision + 1;
     if (hasProposedWrites || this.#locks.hasWriter) return effects('busy');
-    const marker = {
+    const marker: RestoreMarker = {
       id,
       hasEnded: false,
       loadedChunks: 0,
       timeShiftMs,
-      ...(isImport && { isImport }),
+      ...(isImport && { importPhase: startsCopy ? 'copying' : 'following' }),
     };
     const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));
     const minRevision = Math.max(this.#source.revision, revision) as Revision;
@@ -91,7 +99,7 @@ export class RestoreOperations {
   load({ restoreId: id, items: [item] }: OperationOf<'restore-load'>): RestoreEffects {
     const source = this.#source;
     const marker = item && this.#locks.restores.get(item.bucket);
-    if (item === undefined || marker?.id !== id || marker.hasEnded || marker.isImport)
+    if (item === undefined || marker?.id !== id || marker.hasEnded || marker.importPhase)
       return effects('ended');
     const { bucket, sequence, keys } = decodeChunk(item.chunk);
     if (sequence !== marker.loadedChunks)
@@ -120,6 +128,14 @@ export class RestoreOperations {
     const marker = endedMarker(id);
     const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));
     return { ...effects('ok', markers), clears: this.#clearLoaded(isAbort ? buckets : []) };
+  }
+
+  #endCopy(buckets: readonly number[]): LockChange[] {
+    return buckets.flatMap((bucket) => {
+      const marker = this.#locks.restores.get(bucket);
+      if (marker?.importPhase !== 'copying') return [];
+      return putRestoreMarker(bucket, { ...marker, importPhase: 'following' });
+    });
   }
 
   /**

@@ -35,7 +35,7 @@ import { type Absence, firstExpiry, type Mutation, type TxnSource } from '../han
 import { NONE } from '../handler/txn.js';
 import { Loader, type PageWalk, type PendingEdits, walkEdits } from '../loading/loader.js';
 import { RequestLoader } from '../loading/request-loader.js';
-import { isRequest, type RestoreRole, type ShardWork } from '../operation.js';
+import { isRequest, isTxnOperation, type RestoreRole, type ShardWork } from '../operation.js';
 import { type ChunkLock, type IntentWrite, toKeyId } from '../participant/intent.js';
 import {
   type Lock,
@@ -372,8 +372,11 @@ export class ShardSource implements TxnSource {
   }
 
   #checkRestoreAccess({ restores }: LockTable, ref: KeyRef): void {
+    const marker = restores.get(ref.bucket);
+    // The transaction may be a batch of the import. Its role was checked when it asked for its locks.
+    if (marker?.importPhase && isTxnOperation(this.work)) return;
     this.#restoreRole ??= isRequest(this.work) ? restoreRole(this.work) : 'reader';
-    const error = checkRestoreAccess(restores.get(ref.bucket), this.#restoreRole, ref);
+    const error = checkRestoreAccess(marker, this.#restoreRole, ref);
     if (error !== null) throw error;
   }
 

@@ -301,7 +301,7 @@ export class LockTable {
 
   isImporting(bucket: number): boolean {
     const marker = this.restores.get(bucket);
-    return marker?.isImport === true && !marker.hasEnded;
+    return marker?.importPhase !== undefined && !marker.hasEnded;
   }
 
   /** Returns the marker of a restore or import that has not ended in one of the buckets. */

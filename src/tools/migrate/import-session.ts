@@ -3,11 +3,12 @@
  * a batch is safe, a restarted importer resumes exactly once, and a replaced one can commit nothing.
  */
 import { randomUUID } from 'node:crypto';
-import { IMPORT_BACKUP_ID } from '../../api/backup.js';
+import { IMPORT_BACKUP_ID, type StartRestoreRequest } from '../../api/backup.js';
 import { unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
+import { must } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
 import { encodeExec } from '../../kv/commands/transaction.js';
 import { type Checkpoint, checkpointOf, importHeader, type OpenImport } from './checkpoint.js';
@@ -31,6 +32,8 @@ export class ImportSession {
   readonly #warn: (message: string) => void;
   /** Whether import `id` has `checkpoint`. A new import has none. */
   #isStored = false;
+  /** The request that has started import `id`. Null if another importer has sent it. */
+  #startRequest: StartRestoreRequest | null = null;
 
   constructor(client: Client, description: Description, warn: (message: string) => void) {
     this.#client = client;
@@ -77,11 +80,17 @@ export class ImportSession {
 
   /**
    * Deletes all keys, and continues under a new ID, which also fences off delayed batches without a
-   * checkpoint. The cluster stays read-only throughout.
+   * checkpoint. The cluster stays read-only throughout, and refuses reads until `endCopy`.
    */
   async restart(): Promise<void> {
     await this.commit({ successor: this.id + 1 });
     await this.#start(this.id + 1, this.id);
+  }
+
+  /** Lets clients read the keys that were loaded since `restart`. */
+  async endCopy(): Promise<void> {
+    const request = { ...must(this.#startRequest, 'a started import'), isCopying: false };
+    await this.retry(() => this.#client.admin.backup.startRestore(request));
   }
 
   /** Atomically runs the commands and updates the checkpoint. */
@@ -119,7 +128,9 @@ export class ImportSession {
       replaces,
       revision: 0,
       wallOffsetMs: 0,
+      isCopying: true,
     };
+    this.#startRequest = request;
     this.#isStored = false;
     this.id = (await this.retry(() => this.#client.admin.backup.startRestore(request))).id;
     // Of several importers that have started this import, only one stores its first checkpoint.

@@ -83,3 +83,25 @@ it('waits for a reader before an abort, but not before a cutover', async () => {
   expect(await shard.send(ABORT)).toBe('blocked');
   expect(await shard.send(FINISH)).toBe('ok');
 });
+
+it('refuses reads during a copy, but not its own batches or probes', async () => {
+  const copy = (id: number) => ({ ...start(id), startsCopy: true }) as Operation;
+  const endCopy = (id: number) => ({ ...start(id), endsCopy: true }) as Operation;
+  const read = (line: string) =>
+    shard.read(...(line.split(' ') as [string])).catch(({ code }) => code);
+  await shard.send(copy(2));
+  expect(await send('rkv.import 2', 'incr a', 'get a')).toMatch(/^\[OK, 1, /);
+  expect(await shard.send(lockOperation('t', ['c'], { role: 'reader' }))).toBe('RESTORING');
+  expect(await shard.send(lockOperation('u', ['c'], { role: 2 }))).not.toBe('RESTORING');
+  expect(await shard.send({ ...parse('set p 1'), database: PROBE_DATABASE })).toBe('OK');
+  expect(await shard.write('set', 'b', 1)).toBe('IMPORTING');
+  // A delayed request of the previous import opens nothing.
+  expect(await shard.send(endCopy(1))).toBe('ended');
+  for (const line of ['get a', 'exists b', 'type b', 'dbsize'])
+    expect(await read(line), line).toBe('RESTORING');
+
+  await shard.send(endCopy(2));
+  await shard.send(copy(2));
+  expect(await read('exists a b')).toBe('1');
+  expect(await shard.write('set', 'b', 1)).toBe('IMPORTING');
+});

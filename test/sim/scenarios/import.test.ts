@@ -88,6 +88,22 @@ const lockTables = (s: Scenario, node: number): LockTable[] =>
   );
 
 describe.for(Object.entries(PATHS))('a batch %s', ([, options]) => {
+  it('is applied during a copy, whose keys cannot be read until it ends', async () => {
+    const s = await Scenario.open({ options: { balanceMs: 0, ...options } });
+    const copy = (isCopying: boolean) =>
+      begin(s, ({ restore }) => restore.start({ ...IMPORT, isCopying }, TIMEOUT_MS)).wait();
+    expect(await copy(true)).toBe('ok');
+    expect(await run(s, batch(1))).toBe('OK,OK,OK,OK,OK');
+    await run(s, batch(2, ['rpush l x', 'rename l a2', ...INCR_ALL]));
+    for (const read of [GET_ALL, 'get a', 'type a', 'keys *', 'dbsize', exec('get a', 'get b')])
+      expect(await run(s, read)).toBe('RESTORING');
+    expect(await run(s, 'mset a 1 b 1')).toBe('IMPORTING');
+    expect(await copy(false)).toBe('ok');
+    // A delayed duplicate of the first start must not close the keys again.
+    expect(await copy(true)).toBe('ok');
+    expect(await run(s, GET_ALL)).toBe('2,2,2,2');
+  });
+
   it('is applied once and whole, or not at all', async () => {
     const s = await open(options);
     const copies = [1, 1, 2, 3].map((node) => s.send(batch(1), s.node(node)));

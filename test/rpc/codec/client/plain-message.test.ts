@@ -292,7 +292,14 @@ const SAMPLES: {
   recordBackup: [{}, undefined],
   releaseBackup: [{ id: 'b' }, undefined],
   startRestore: [
-    { backupId: 'b', replaces: 3, streamId: 's', revision: 2 ** 52, wallOffsetMs: -1 },
+    {
+      backupId: 'b',
+      replaces: 3,
+      isCopying: true,
+      streamId: 's',
+      revision: 2 ** 52,
+      wallOffsetMs: -1,
+    },
     { id: 1, isLoaded: true },
   ],
   restoreChunk: [{ id: 1, chunk: bytes }, undefined],
