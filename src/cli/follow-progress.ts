@@ -1,8 +1,8 @@
 /** Shows the progress of `rkv migrate follow` on stderr. */
 import type { FollowStatus } from '../tools/migrate/follow.js';
-import { CLEAR_LINE, drawStatusLine } from './output.js';
+import { CLEAR_LINE, drawStatusLine, printJsonToStderr, printToStderr } from './output.js';
 import { formatDuration, formatSize } from './status-view.js';
-import { count, printAboveProgress } from './transfer.js';
+import { count } from './transfer.js';
 
 const INTERVAL_MS = 1000;
 /** Rates are averaged over this many intervals. */
@@ -57,8 +57,10 @@ export class FollowProgress {
     this.#isJson = isJson;
   }
 
-  readonly warn = (warning: string): void => {
-    this.#log(warning, this.#isJson ? JSON.stringify({ warning }) : `warning: ${warning}`);
+  readonly warn = (message: string): void => {
+    if (!this.#isDue(message)) return;
+    if (this.#isJson) printJsonToStderr({ warning: { code: null, message } });
+    else printToStderr(`warning: ${message}`);
   };
 
   async showDuring<T>(work: Promise<T>, status: () => FollowStatus): Promise<T> {
@@ -76,16 +78,18 @@ export class FollowProgress {
     const earlier = this.#samples.filter(({ phase }) => phase === sample.phase);
     this.#samples = [...earlier, sample].slice(-WINDOW_SAMPLES);
     const progress = measure(earlier[0] ?? sample, sample);
-    if (this.#isJson) printAboveProgress(JSON.stringify(progress));
+    if (this.#isJson) printJsonToStderr(progress);
     else if (process.stderr.isTTY) drawStatusLine(describe(progress));
-    else this.#log(`${sample.phase} ${progress.etaMs === 0}`, describe(progress));
+    else if (this.#isDue(`${sample.phase} ${progress.etaMs === 0}`))
+      printToStderr(describe(progress));
   }
 
-  #log(topic: string, line: string): void {
+  /** Whether to print the topic, which then counts as printed. */
+  #isDue(topic: string): boolean {
     const now = performance.now();
     for (const [key, at] of this.#printedAt) if (now - at >= REPEAT_MS) this.#printedAt.delete(key);
-    if (this.#printedAt.has(topic)) return;
+    if (this.#printedAt.has(topic)) return false;
     this.#printedAt.set(topic, now);
-    printAboveProgress(line);
+    return true;
   }
 }

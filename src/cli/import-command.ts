@@ -101,8 +101,13 @@ export abstract class ImportCommand<T extends typeof Command> extends ClientComm
       this.usageError('--from-cacert requires a rediss:// URL');
     if (database !== undefined && url.database === null)
       this.usageError('--database requires a source database in the URL, as in redis://host/0');
-    if (url.password !== '')
-      this.note('warning: other users of this machine can see the URL; prefer RKV_FROM_PASSWORD');
+    if (url.password !== '') {
+      // This overwrites the arguments that `ps` shows. Those of a parent process are out of reach.
+      process.title = `rkv ${this.id?.replaceAll(':', ' ')}`;
+      this.warn(
+        'a parent process such as npx or sudo shows the password in --from to other users; prefer RKV_FROM_PASSWORD',
+      );
+    }
     const password = requireIntactPassword(
       process.env.RKV_FROM_SENTINEL_PASSWORD ?? '',
       'RKV_FROM_SENTINEL_PASSWORD',
@@ -113,6 +118,7 @@ export abstract class ImportCommand<T extends typeof Command> extends ClientComm
         requireIntactPassword(url.password, 'the password in --from') ||
         (await this.#sourcePassword()),
       ca: caFile && (await readPem(caFile, '--from-cacert')),
+      caFile,
       timeoutMs: this.timeoutMs,
       sentinel: masterName === undefined ? undefined : { masterName, password },
     };
