@@ -2,6 +2,7 @@
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { execa } from 'execa';
 import { describe, expect, it, vi } from 'vitest';
 import { IMPORT_BACKUP_ID } from '../../src/api/backup.js';
 import { readCheckpoint } from '../../src/tools/migrate/checkpoint.js';
@@ -86,7 +87,9 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await stop();
     const refusal = await rkv.migrate('cutover', ...from, '--without-source');
     expect(refusal).toMatchObject(failed(7, 'not received a complete snapshot'));
-    expect(await rkv.migrate(...advice(refusal, /(?<=rkv migrate )abort/))).toMatchObject(OK);
+    expect(
+      await rkv.migrate(...advice(refusal, /(?<=rkv migrate )abort --without-source/)),
+    ).toMatchObject(OK);
     expect(await importer.exited).toMatchObject(failed(7, 'aborted'));
     expect(await rkv.target.incr('n')).toBe(1);
     expect(await rkv.spools()).toEqual([]);
@@ -112,8 +115,10 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
       const died = dieIn('startRestore', when);
       await Promise.race([died, followInProcess(from)]);
       await stop();
-      expect(await rkv.target.get('n')).toBe(when === 'before' ? '100' : null);
-      expect(await rkv.cluster.rkv('export')).toMatchObject(failed(5, 'only part of the keys'));
+      expect(await rkv.target.get('n').catch(String)).toMatch(
+        when === 'before' ? /^100$/ : /copied its keys/,
+      );
+      expect(await rkv.cluster.rkv('export')).toMatchObject(failed(5, 'keys'));
       await rescue(from, 2100);
     });
   }
@@ -180,7 +185,7 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await redis.eval("for i = 1, 20000 do redis.call('rpush', i, i) end", 0);
     await count(redis);
     const importer = rkv.follow(from);
-    await importer.until(() => rkv.target.dbsize());
+    await importer.until(() => rkv.hasKeys());
     importer.child.kill('SIGINT');
     expect(await importer.exited).toMatchObject(failed(130, 'run this command again'));
     await stop();
@@ -313,7 +318,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
       })
       .toBe('stop the clients of database 0');
     await redis.select(1);
-    await rkv.finish(importer, from('/0'));
+    await rkv.finish(importer, from('/0'), '--no-fence');
   });
 
   async function interruptCutover(when: 'before' | 'after') {
@@ -328,16 +333,80 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
   for (const when of ['before', 'after'] as const) {
     const tags = when === 'after' ? [] : ['nightly'];
     it(`repeats a cutover that died ${when} opening rkv`, { tags }, async () => {
-      const { from, importer } = await interruptCutover(when);
+      const { redis, from, importer } = await interruptCutover(when);
       await rkv.finish(importer, from, '--pause', '1h');
+      await expect(redis.incr('n')).rejects.toThrow('NOREPLICAS');
       expect(await rkv.target.incr('n')).toBe(101);
       expect(await rkv.spools()).toEqual([]);
     });
   }
 
-  it('lifts the pause of a dead cutover with an abort', async () => {
+  it('fences Redis once that is safe, and carries its notifications over', async () => {
+    const { redis, from } = await rkv.startRedis(['--notify-keyspace-events', 'Ex']);
+    rkv.cleanups.push(() => rkv.client.admin.changeSettings({ notifyKeyspaceEvents: null }));
+    await count(redis);
+    // Keys that expire behind the fence are not late writes.
+    await redis.eval("for i = 1, 1000 do redis.call('set', i, i, 'PX', 20 * i) end", 0);
+    await redis.multi().select(1).set('other', 1).exec();
+    const one = ['--from', `${from[1]}/0`];
+    await rkv.startFollowing(one);
+    expect(await rkv.migrate('cutover', ...one)).toMatchObject(failed(7, 'writes to database 1'));
+    await redis.multi().del('other').select(0).exec();
+
+    const cutover = await rkv.migrate('cutover', ...one);
+    expect(cutover).toMatchObject(failed(0, 'a restart makes Redis'));
+    expect(cutover.stderr).not.toContain('notify-keyspace-events');
+    expect(await rkv.target.config('GET', 'notify-keyspace-events')).toContain('xE');
+    await expect(redis.incr('n')).rejects.toThrow('NOREPLICAS');
+
+    const [program, ...args] = advice(cutover, /redis-cli .*/);
+    await execa(program!, args);
+    expect(await rkv.migrate('cutover', ...one)).toMatchObject(failed(7, 'still accepts writes'));
+    expect(await redis.incr('n')).toBe(101);
+  });
+
+  it('lifts the fence of a dead cutover when the next one fails', async () => {
+    const { redis, from, importer } = await interruptCutover('before');
+    await redis.call('CLIENT', 'UNPAUSE');
+    await importer.kill();
+    await redis.publish('moves', 'the offset');
+    await expect(redis.incr('n')).rejects.toThrow('NOREPLICAS');
+    await expect(cutOver(rkv.client, { source: sourceOf(from), timeoutMs: 1 })).rejects.toThrow(
+      'did not catch up',
+    );
+    expect(await redis.incr('n')).toBe(101);
+  });
+
+  it('refuses reads and hides its password until the copy is complete', async () => {
+    const { redis, port } = await rkv.startRedis(['--repl-diskless-sync-delay', '1000']);
+    await redis.set('old', 1);
+    await redis.acl('SETUSER', 'mover', 'on', '>secret', '~*', '+@all');
+    const importer = rkv.follow(['--from', `redis://mover:secret@127.0.0.1:${port}`]);
+    await importer.until(async () => (await redis.info()).includes('wait_bgsave'));
+    for (const command of ['GET old', 'EXISTS old', 'MGET old a b', 'SCAN 0', 'DBSIZE']) {
+      const [name, ...args] = command.split(' ');
+      await expect(rkv.target.call(name!, args), command).rejects.toThrow('copied its keys');
+    }
+    expect(await rkv.target.info()).toContain('redis_version');
+    expect((await fetch(`http://${rkv.cluster.nodes[0]!.addresses.http}/readyz`)).ok).toBe(true);
+    expect((await rkv.client.admin.status()).shards).not.toEqual([]);
+    const { stdout } = await execa`ps -o args= -p ${importer.child.pid!}`;
+    expect(stdout.trim()).toMatch(/^rkv migrate follow/);
+    expect(stdout).not.toContain('secret');
+
+    await redis.config('SET', 'repl-diskless-sync-delay', 0);
+    await importer.prints('"phase":"following"');
+    expect(await rkv.target.get('old')).toBe('1');
+  });
+
+  it('lifts the fence and the pause of a dead cutover with an abort', async () => {
     const { redis, from } = await interruptCutover('before');
-    expect(await rkv.migrate('abort')).toMatchObject(failed(0, 'again with --from'));
+    const refusal = await rkv.migrate('abort');
+    expect(refusal).toMatchObject(failed(2, 'needs --from'));
+    expect(await rkv.target.get('n')).toBe('100');
+    expect(await rkv.migrate(...advice(refusal, /abort --without-source/))).toMatchObject(
+      failed(0, 'again with --from'),
+    );
     expect(await rkv.migrate('abort', ...from)).toMatchObject(OK);
     expect([await redis.incr('n'), await rkv.target.incr('n')]).toEqual([101, 1]);
   });
@@ -351,7 +420,7 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
       await (await rkv.startFollowing(from)).kill();
       if (when !== 'whole')
         await Promise.race([dieIn('abortRestore', when), abortImport(rkv.client)]);
-      expect(await rkv.migrate('abort')).toMatchObject(OK);
+      expect(await rkv.migrate('abort', ...from)).toMatchObject(OK);
       expect(await rkv.spools()).toEqual([]);
       await redis.multi().function('DELETE', 'old').function('LOAD', library('new', 'f')).exec();
       if (when === 'after') {

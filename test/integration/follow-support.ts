@@ -141,6 +141,11 @@ export class FollowFixture {
     return (await readdir(this.sandbox.home)).filter((name) => name.startsWith('rkv-import-'));
   }
 
+  /** Unlike DBSIZE, this also works during a copy. */
+  async hasKeys(): Promise<boolean> {
+    return (await this.target.info('keyspace')).includes('keys=');
+  }
+
   /** Changes with every new copy. */
   async importId(): Promise<number | undefined> {
     return (await readCheckpoint(this.client))?.id;

@@ -31,7 +31,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
   }
 
   it('applies every write command, and opens the cluster once the source is paused', async () => {
-    const { redis, from } = await rkv.startRedis();
+    const { redis, from, port } = await rkv.startRedis();
     await redis.set('copied', 1);
     const importer = rkv.follow(from, { env: { RKV_FROM_PASSWORD: 'unneeded' } });
     await importer.prints('"phase":"following"');
@@ -53,7 +53,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     const write = async () => {
       for (;;) acknowledged = await redis.incr('hot');
     };
-    write().catch(() => undefined);
+    const writer = write().catch(String);
     // The error names the writes although rkv lags. It is repeated in case the writer stalls.
     await expect
       .poll(cutOver, { timeout: 120_000 })
@@ -67,8 +67,12 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     importer.child.kill('SIGCONT');
     const { pausedUntil } = await rkv.finish(importer, from, '--pause', '10m');
     expect(Date.parse(pausedUntil!)).toBeGreaterThan(Date.now());
+    // Neither the end of the pause nor an abort lets Redis accept writes again.
+    await rkv.connect(port).call('CLIENT', 'UNPAUSE');
+    expect(await writer).toContain('NOREPLICAS');
     expect(await rkv.target.incr('hot')).toBe(acknowledged + 1);
-    expect(await rkv.migrate('abort')).toMatchObject(failed(1, 'not following'));
+    expect(await rkv.migrate('abort', ...from)).toMatchObject(failed(1, 'not following'));
+    await expect(redis.incr('hot')).rejects.toThrow('NOREPLICAS');
     await expect
       .poll(importMetrics, { timeout: 30_000 })
       .toEqual({ open: 0, following: 0, lag: 0 });
@@ -133,7 +137,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     await importer.kill();
     await stop();
     signalNodes('SIGCONT');
-    await rkv.startRedis([], undefined, port);
+    const restarted = await rkv.startRedis([], undefined, port);
 
     const refusal = await rkv.migrate('follow', ...from);
     expect(refusal).toMatchObject(failed(7, 'only copy'));
@@ -142,6 +146,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
       failed(0, 'lacks any writes after'),
     );
     expect(await rkv.client.call('INCR', ['n'])).toBe(2101);
+    await expect(restarted.redis.incr('n')).rejects.toThrow('NOREPLICAS');
     expect(await rkv.spools()).toEqual([]);
   });
 

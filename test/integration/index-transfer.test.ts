@@ -229,9 +229,10 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
       code: 8,
       stdout: expect.stringMatching(/^index: filtered\ncompared 3 keys: 1 difference/),
     });
-    const { omitted } = await rkv.sandbox.json<{ omitted: string[] }>(
-      cli(`migrate cutover ${from.join(' ')}`),
-    );
+    const refusal = await rkv.migrate('cutover', ...from);
+    expect(refusal).toMatchObject(failed(7, 'lacks the search index "filtered"'));
+    const retry = [...advice(refusal, /migrate cutover --skip-unsupported/), ...from];
+    const { omitted } = await rkv.sandbox.json<{ omitted: string[] }>(cli(retry.join(' ')));
     expect(omitted).toEqual([
       OMISSIONS.hiddenIndexOptions,
       expect.stringMatching(/"filtered" .*FILTER/),
@@ -249,7 +250,7 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
     await rkv.cluster.rkv(...advice(refusal, /exec FLUSHALL/));
     const importer = await rkv.startFollowing(from);
     expect(await names()).toBe('orders');
-    expect(await rkv.migrate('abort')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('abort', ...from)).toMatchObject({ code: 0 });
     await importer.exited;
     expect(await names()).toBe('');
   });

@@ -6,6 +6,7 @@ import { execa } from 'execa';
 import type { Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
 import { freePort } from '../../scripts/lib/free-port.js';
+import { RkvError } from '../../src/common/errors.js';
 import { keySlot } from '../../src/shard/slot.js';
 import { cutOver } from '../../src/tools/migrate/cutover.js';
 import { parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
@@ -58,7 +59,8 @@ describe('versions', () => {
         }
       };
       poll(rkv.connect(port)).catch(() => undefined);
-      await rkv.finish(importer, from);
+      await rkv.finish(importer, from, ...(program.endsWith('6.2') ? ['--force-fence'] : []));
+      await expect(redis.incr('late')).rejects.toThrow('NOREPLICAS');
       expect(await redis.info('stats')).toContain('sync_full:1\r');
     });
 });
@@ -106,17 +108,18 @@ describe('caveats', () => {
         'allkeys-lru',
       );
       const importer = await rkv.startFollowing(from);
+      rkv.cleanups.push(() => rkv.client.admin.changeSettings({ notifyKeyspaceEvents: null }));
       for (const { code, stderr } of [
         await rkv.migrate('cutover', ...from),
         await importer.exited,
-        await rkv.import(...from),
       ]) {
         expect(code, stderr).toBe(0);
-        expect(stderr).toMatch(
-          /ACL users.*cached scripts.*maxmemory-policy.*keyspace-events.*IDMP/s,
-        );
-        expect(stderr.match(/not carried over/g)).toHaveLength(5);
+        expect(stderr).toMatch(/ACL users.*cached scripts.*maxmemory-policy.*IDMP/s);
+        expect(stderr.match(/not carried over/g)).toHaveLength(4);
       }
+      const { code, stderr } = await rkv.import(...from);
+      expect(code, stderr).toBe(0);
+      expect(stderr).toMatch(/ACL users.*cached scripts.*maxmemory-policy.*keyspace-events.*IDMP/s);
     },
   );
 });
@@ -168,7 +171,8 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     const importer = await rkv.startFollowing([...from, '--database', '0']);
     expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(7, 'other databases'));
     await redis.multi().move('moved', 1).incr('n').select(0).incr('other').exec();
-    expect(await rkv.migrate('cutover', ...from)).toMatchObject({ code: 0 });
+    const unfenced = advice(await rkv.migrate('cutover', ...from), /--no-fence/);
+    expect(await rkv.migrate('cutover', ...from, ...unfenced)).toMatchObject({ code: 0 });
     expect(await importer.exited).toMatchObject({ code: 0 });
     expect((await rkv.target.keys('*')).sort()).toEqual(['copied', 'n']);
   });
@@ -197,7 +201,12 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     await waitFor('the failover', () => replica.redis.set('promoted', 1));
     await count(replica.redis);
     await importer.until(has('n', 200));
-    await rkv.finish(importer, from);
+    await rkv.finish(
+      importer,
+      from,
+      ...advice(await rkv.migrate('cutover', ...from), /--force-fence/),
+    );
+    await expect(replica.redis.incr('n')).rejects.toThrow('NOREPLICAS');
     expect(await replica.redis.info('stats')).toContain('sync_full:0\r');
   });
 
@@ -246,6 +255,8 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
       await redis.cluster('SETSLOT', slot, 'NODE', replica.id);
     await count(replica.redis, 'a');
     await rkv.finish(importer, low.from, '--pause', '1m');
+    for (const { redis } of [replica, high])
+      await expect(redis.flushall()).rejects.toThrow('NOREPLICAS');
     expect(await rkv.target.get('a')).toBe('400');
     expect(await rkv.target.fcall('everywhere', 0)).toBe(1);
   });
@@ -276,6 +287,24 @@ describe.skipIf(!REDIS_SERVER)('a racing cutover', () => {
     expect(error).toContain('another command has cut over');
   });
 
+  it('fences again if another one opens rkv while it lifts the fence', async () => {
+    const { redis, backup, original, options } = await prepare();
+    const id = await rkv.importId();
+    const isFenced = async () => (await redis.config('GET', 'min-replicas-to-write'))[1] !== '0';
+    let wasFenced = false;
+    vi.spyOn(backup, 'finishRestore').mockImplementation(async () => {
+      wasFenced = await isFenced();
+      throw new RkvError('CONFLICT', 'refused');
+    });
+    vi.spyOn(backup, 'getRestore').mockImplementation(async () => {
+      if (wasFenced && !(await isFenced()))
+        await waitFor('the other cutover', () => original.finishRestore(id!, []).then(() => true));
+      return original.getRestore();
+    });
+    await expect(cutOver(rkv.client, options)).rejects.toThrow('another command has cut over');
+    await expect(redis.incr('late')).rejects.toThrow('NOREPLICAS');
+  });
+
   it.for(['', '/0'])(
     'reports a late write to redis://host%s, and warns when repeated',
     async (path) => {
@@ -284,7 +313,9 @@ describe.skipIf(!REDIS_SERVER)('a racing cutover', () => {
         await original.finishRestore(...args);
         await redis.incr('late');
       });
-      await expect(cutOver(rkv.client, options)).rejects.toThrow('written to during the cutover');
+      await expect(cutOver(rkv.client, { ...options, fence: 'off' })).rejects.toThrow(
+        'written to during the cutover',
+      );
       expect((await rkv.migrate('cutover', ...from)).stderr).toContain('an earlier command');
     },
   );
@@ -303,7 +334,7 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
       .select(3)
       .incr('n')
       .exec();
-    await first.until(() => rkv.target.dbsize());
+    await first.until(() => rkv.hasKeys());
     await first.kill();
     await redis.multi().incr('n').select(0).expire('session', 9000).exec();
     const cutover = await rkv.migrate('cutover', ...from, '--pause', '1h', '--wait-timeout', '1s');
@@ -326,7 +357,9 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
     expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(7, 'already been cut over'));
     expect(await rkv.target.lpop('jobs')).toBeNull();
     expect(await redis.info('stats')).toContain('sync_full:1\r');
-    await rkv.finish(await rkv.startFollowing([...from, '--again']), from);
+    const again = await rkv.startFollowing([...from, '--again']);
+    await again.prints('refuses writes since an earlier cutover');
+    await rkv.finish(again, from);
   });
 
   it('resumes connections that drop within blocks and values', async () => {
@@ -372,7 +405,7 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
     await redis.config('SET', 'rdb-key-save-delay', 0);
     await receiving.kill();
     const copying = rkv.follow(from);
-    await copying.until(() => rkv.target.dbsize());
+    await copying.until(() => rkv.hasKeys());
     copying.child.kill('SIGSTOP');
     await count(redis);
     const following = await rkv.startFollowing(from);
@@ -391,7 +424,7 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
     await redis.config('SET', 'client-output-buffer-limit', 'replica 32mb 0 0');
     await redis.eval("for i = 1, 20000 do redis.call('set', i, i) end", 0);
     const importer = rkv.follow(from);
-    await importer.until(() => rkv.target.dbsize());
+    await importer.until(() => rkv.hasKeys());
     const pid = rkv.cluster.nodes[0]!.pid!;
     process.kill(pid, 'SIGSTOP');
     rkv.cleanups.push(() => process.kill(pid, 'SIGCONT'));
@@ -431,11 +464,11 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
       .exec();
     expect(await first.exited).toMatchObject(failed(2, 'cannot apply SADD to key \\"wide\\"'));
     expect(await rkv.target.exists('n')).toBe(0);
-    expect(await rkv.migrate('abort')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('abort', ...from)).toMatchObject({ code: 0 });
     expect(await rkv.migrate('follow', ...from)).toMatchObject(failed(2, '--skip-unsupported'));
     const second = await rkv.startFollowing([...from, '--skip-unsupported']);
     expect(await rkv.target.keys('*')).toEqual(['n']);
-    expect(await rkv.migrate('abort')).toMatchObject({ code: 0 });
+    expect(await rkv.migrate('abort', ...from)).toMatchObject({ code: 0 });
     expect(await second.exited).toMatchObject(failed(7, 'aborted'));
     expect(await rkv.migrate('cutover', ...from)).toMatchObject(failed(1, 'not following'));
     expect(await rkv.target.incr('n')).toBe(1);

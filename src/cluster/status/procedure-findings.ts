@@ -72,8 +72,8 @@ function importFinding({ status, metadata, reports, now }: Observations): Cluste
       summary: `No importer has been active for ${seconds(silenceMs)}. The cluster is read-only, and gets no writes from Redis.`,
       remedy:
         metadata.restore?.phase === 'aborting'
-          ? 'An abort was interrupted. Run `rkv migrate abort` again.'
-          : 'Run `rkv migrate follow --from URL` again with the same flags. `rkv migrate abort` gives up, and deletes the imported keys.',
+          ? 'An abort was interrupted. Run the same `rkv migrate abort` again.'
+          : 'Run `rkv migrate follow --from URL` again with the same flags. `rkv migrate abort --from URL` gives up, and deletes the imported keys.',
     };
   if (appliedUntil > 0 && lagMs >= IMPORT_LAG_MS)
     return {
@@ -86,7 +86,7 @@ function importFinding({ status, metadata, reports, now }: Observations): Cluste
     kind: 'importing',
     summary: 'The cluster is read-only while it follows a Redis server.',
     remedy:
-      'End the import with `rkv migrate cutover --from URL`, or discard it with `rkv migrate abort`.',
+      'End the import with `rkv migrate cutover --from URL`, or discard it with `rkv migrate abort --from URL`.',
   };
 }
 

@@ -1,4 +1,8 @@
-/** Ends `rkv migrate follow`. These functions talk to rkv and the source, never to the importer. */
+/**
+ * Ends `rkv migrate follow`. These functions talk to rkv and the source, never to the importer.
+ *
+ * @see docs/internals/cutover.md
+ */
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -18,6 +22,7 @@ import {
   hasKeptHistory,
   hasWrites,
   latestImport,
+  MAX_SOURCE_TIMEOUT_MS,
   type MasterCheckpoint,
   reachableSource,
   readCheckpoint,
@@ -27,6 +32,8 @@ import {
 import { CommandStream } from './command-stream.js';
 import { readIndexes, setIndex } from './indexes.js';
 import { readLibraries } from './libraries.js';
+import { copyNotifications } from './notifications.js';
+import { isLostData, OMISSIONS } from './omissions.js';
 import {
   findMasters,
   inspectMaster,
@@ -35,6 +42,12 @@ import {
   withRedis,
 } from './redis-source.js';
 import { readBacklog } from './replication.js';
+import {
+  type FencedServer,
+  type FenceMode,
+  keepEarlierFence,
+  SourceFence,
+} from './source-fence.js';
 import { findSpool, removeSpools } from './spool.js';
 
 /** How long a source that is not paused must go without a write. */
@@ -52,6 +65,10 @@ export interface CutoverOptions {
   /** How long to block the source's writes. Without it, the application must have stopped them. */
   readonly pauseMs?: number | undefined;
   readonly timeoutMs: number;
+  /** Default: `on`. */
+  readonly fence?: FenceMode | undefined;
+  /** Whether to cut over without indexes, libraries or data of modules that the source has. */
+  readonly skipsUnsupported?: boolean | undefined;
   /** Whether to cut over despite `Caveats.uncertainWrites`. */
   readonly acceptsUncertain?: boolean | undefined;
   /** Called with the reason for which the cutover waits, whenever that changes. */
@@ -63,7 +80,9 @@ export interface CutoverResult extends Caveats {
   readonly waitedMs: number;
   /** Unix milliseconds. */
   readonly pausedUntil: number | null;
-  /** An earlier command had decided the cutover, so this one neither paused nor checked the source. */
+  /** The source's servers that refuse writes. */
+  readonly fenced: readonly FencedServer[];
+  /** An earlier command had decided the cutover, so this one neither fenced nor drained the source. */
   readonly alreadyCutOver: boolean;
 }
 
@@ -155,7 +174,7 @@ export async function findIntactMasters(
     if (!checkpoint) throw error;
     const { code, message } = toRkvError(error);
     throw new RkvError(code, message, {
-      hint: `${WITHOUT_SOURCE_HINT}; to delete it, omit --from`,
+      hint: `${WITHOUT_SOURCE_HINT}; to delete it, run rkv migrate abort --without-source`,
     });
   }
 }
@@ -215,16 +234,43 @@ function refuseUncertainWrites(checkpoint: Checkpoint | null): void {
   );
 }
 
-async function drainAndFinish(
-  client: Client,
-  { source, targetDatabase, pauseMs, timeoutMs, acceptsUncertain, onWait }: CutoverOptions,
-): Promise<CutoverResult> {
-  const [{ slots }] = (await findMasters(source).catch((error: RkvError) => {
+/** The application would find out only after the cutover, when its first search or FCALL fails. */
+function refuseOmissions(checkpoint: Checkpoint | null): void {
+  const lost = caveatsOf(checkpoint).omitted.filter(
+    // The cutover waits for stale indexes.
+    (each) => isLostData(each) && each !== OMISSIONS.staleIndexes,
+  );
+  if (lost.length > 0)
+    throw new RkvError('CONFLICT', `rkv lacks ${lost.join('; ')}`, {
+      hint: 'if the application can do without that, run rkv migrate cutover --skip-unsupported',
+    });
+}
+
+/** Throws `CONFLICT` if the options do not accept how rkv's copy differs from the source. */
+function checkCopy(checkpoint: Checkpoint | null, options: CutoverOptions): void {
+  if (!options.acceptsUncertain) refuseUncertainWrites(checkpoint);
+  if (!options.skipsUnsupported) refuseOmissions(checkpoint);
+}
+
+/** @param lacking - The result of `copyNotifications`. */
+function caveatsAfterCutover(checkpoint: Checkpoint | null, lacking: string | null): Caveats {
+  const caveats = caveatsOf(checkpoint);
+  if (lacking === null) return caveats;
+  const omitted = caveats.omitted.filter((each) => each !== OMISSIONS.notifications);
+  if (lacking !== '') omitted.push(`the classes '${lacking}' of notify-keyspace-events`);
+  return { ...caveats, omitted };
+}
+
+async function drainAndFinish(client: Client, options: CutoverOptions): Promise<CutoverResult> {
+  const { source, targetDatabase, pauseMs, timeoutMs, fence: fenceMode = 'on', onWait } = options;
+  const firstMasters = (await findMasters(source).catch((error: RkvError) => {
     if (error.code !== 'UNREACHABLE') throw error;
     throw new RkvError(error.code, error.message, {
       hint: `${error.details.hint}; ${WITHOUT_SOURCE_HINT}`,
     });
   })) as [RedisMaster];
+  const [{ slots }] = firstMasters;
+  const fence = fenceMode === 'off' ? null : new SourceFence(source, fenceMode);
   /** Whether other databases may go on taking writes, which Redis does not count separately. */
   const isShared = source.database !== null && slots === '' && pauseMs === undefined;
   const deadline = performance.now() + timeoutMs;
@@ -251,11 +297,8 @@ async function drainAndFinish(
     if (!isDeepStrictEqual(sample, later) || later.some(({ isMigrating }) => isMigrating))
       throw stillWritten();
   };
-  const awaitQuietServer = async (sample: unknown): Promise<Checkpoint> => {
-    if (pauseMs === undefined) {
-      await sleep(QUIET_MS);
-      await checkNoWritesSince(sample);
-    }
+  /** Catches up between two equal samples, which proves that rkv has every write. */
+  const awaitDrained = async (sample: unknown): Promise<Checkpoint> => {
     const checkpoint = await catchUp().catch(async (error: RkvError) => {
       // Otherwise a timeout would blame the importer for the lag that new writes cause.
       if (error.code === 'TIMEOUT') await checkNoWritesSince(sample);
@@ -263,6 +306,13 @@ async function drainAndFinish(
     });
     await checkNoWritesSince(sample);
     return checkpoint;
+  };
+  const awaitQuietServer = async (sample: unknown): Promise<Checkpoint> => {
+    if (pauseMs === undefined) {
+      await sleep(QUIET_MS);
+      await checkNoWritesSince(sample);
+    }
+    return awaitDrained(sample);
   };
   const awaitQuietDatabase = async (sample: unknown): Promise<Checkpoint> => {
     const before = (await readCheckpoint(client))?.checkpoint;
@@ -275,13 +325,13 @@ async function drainAndFinish(
     if (await hasChanged(checkpoint)) throw stillWritten();
     return checkpoint;
   };
-  /** Catches up between two equal samples, which proves that rkv has every write. */
   const drain = async () => {
     // If a new copy replaces this import meanwhile, finishing this ID fails.
     const { id } = (await latestImport(client)) ?? noImport();
     const masters = await findMasters(source);
     if ((await sampleWrites(masters)).some(({ isMigrating }) => isMigrating))
       throw new RkvError('TIMEOUT', 'the Redis Cluster is still migrating slots');
+    await fence?.prepare(masters);
     const startedAt = Date.now();
     const pausedUntil = pauseMs === undefined ? null : startedAt + pauseMs;
     if (pauseMs !== undefined)
@@ -289,43 +339,68 @@ async function drainAndFinish(
         paused.set(`${master.host}:${master.port}`, master);
         await withRedis(master, ({ call }) => call('CLIENT', 'PAUSE', Math.ceil(pauseMs), 'WRITE'));
       }
-    const sample = await sampleWrites(masters);
-    const checkpoint = await (isShared ? awaitQuietDatabase(sample) : awaitQuietServer(sample));
+    let sample = await sampleWrites(masters);
+    let checkpoint = await (isShared ? awaitQuietDatabase(sample) : awaitQuietServer(sample));
     checkDatabases(checkpoint, source.database, targetDatabase);
-    if (!acceptsUncertain) refuseUncertainWrites(checkpoint);
+    checkCopy(checkpoint, options);
+    if (fence !== null) {
+      await fence.raise();
+      // A write may have come between the last sample and the fence.
+      sample = await sampleWrites(masters);
+      checkpoint = await awaitDrained(sample);
+      checkCopy(checkpoint, options);
+    }
+    const caveats = caveatsAfterCutover(checkpoint, await copyNotifications(client, masters));
     if ((await latestImport(client))?.id !== id)
       throw new RkvError('TIMEOUT', 'the import has only just copied the keys');
     if (pausedUntil !== null && pausedUntil - Date.now() < PAUSE_RESERVE_MS)
       throw new RkvError('TIMEOUT', 'the pause is about to end', { hint: 'use a longer --pause' });
-    return { id, checkpoint, masters, sample, startedAt, pausedUntil };
+    return { id, checkpoint, caveats, masters, sample, startedAt, pausedUntil };
   };
-  const stillPaused = (thrown: unknown): unknown => {
-    if (paused.size === 0) return thrown;
+  const stillBlocked = (thrown: unknown): unknown => {
+    if (paused.size === 0 && !fence?.mayBeRaised) return thrown;
     const { code, message } = toRkvError(thrown);
-    return new RkvError(code, `${message}; Redis may still be paused`, {
+    return new RkvError(code, `${message}; Redis may still refuse or hold writes`, {
       hint: 'run this again, or go back to Redis with rkv migrate abort and the same --from',
     });
   };
-  const unpauseAndThrow = async (error: unknown): Promise<never> => {
-    // If a concurrent cutover has opened rkv, the blocked writes would reach only the source.
+  const isOpen = async (): Promise<boolean> => {
     const latest = await latestImport(client).catch(() => null);
-    if (latest?.phase === 'finishing' || latest?.phase === 'finished')
-      throw new RkvError('CONFLICT', 'another command has cut over meanwhile');
-    throw (await unpause(paused.values())) ? error : stillPaused(error);
+    return latest?.phase === 'finishing' || latest?.phase === 'finished';
+  };
+  /**
+   * If a concurrent cutover has opened rkv, the released writes would reach only the source. That can
+   * also happen while the fence is being lifted, so it is checked twice.
+   */
+  const releaseAndThrow = async (error: unknown): Promise<never> => {
+    const overtaken = new RkvError('CONFLICT', 'another command has cut over meanwhile');
+    if (await isOpen()) throw overtaken;
+    const isLifted = (await fence?.lift()) ?? true;
+    if (fence?.mayBeRaised && (await isOpen())) {
+      await fence.raise();
+      throw overtaken;
+    }
+    throw (await unpause(paused.values())) && isLifted ? error : stillBlocked(error);
+  };
+  const drainInTime = async () => {
+    if (pauseMs !== undefined) {
+      await fence?.prepare(firstMasters);
+      // Catching up first keeps the pause short, and pauses nothing if the importer is down.
+      await catchUp();
+    }
+    return retryFor(deadline - performance.now(), RETRY_MS, isRepeatable, drain);
   };
 
-  // Catching up first keeps the pause short, and pauses nothing if the importer is down.
-  if (pauseMs !== undefined) await catchUp();
-  const drained = retryFor(deadline - performance.now(), RETRY_MS, isRepeatable, drain);
-  const { id, checkpoint, masters, sample, startedAt, pausedUntil } =
-    await drained.catch(unpauseAndThrow);
+  const { id, checkpoint, caveats, masters, sample, startedAt, pausedUntil } =
+    await drainInTime().catch(releaseAndThrow);
   await finishImport(client, id).catch((error) =>
     // After any other error rkv may be open, and the source must not take writes as well.
     toRkvError(error).code === 'CONFLICT'
-      ? unpauseAndThrow(error)
-      : Promise.reject(stillPaused(error)),
+      ? releaseAndThrow(error)
+      : Promise.reject(stillBlocked(error)),
   );
   const waitedMs = Date.now() - startedAt;
+  const fenced = (await fence?.keep()) ?? [];
   // The application may have shut the source down already. An RDB save resets `changes` to 0.
   const final = await sampleWrites(masters).catch(() => sample);
   const hasChanged = final.some(
@@ -346,16 +421,54 @@ async function drainAndFinish(
       'rkv now accepts writes, but the source was written to during the cutover',
       { hint },
     );
-  return { waitedMs, pausedUntil, alreadyCutOver: false, ...caveatsOf(checkpoint) };
+  return { waitedMs, pausedUntil, fenced, alreadyCutOver: false, ...caveats };
+}
+
+const withShortTimeout = (source: RedisOptions): RedisOptions => ({
+  ...source,
+  timeoutMs: Math.min(source.timeoutMs, MAX_SOURCE_TIMEOUT_MS),
+});
+
+/** For a repeated cutover. It raises no fence, since the operator may have gone back to Redis. */
+async function confirmFence(client: Client, url: RedisOptions): Promise<FencedServer[]> {
+  const source = await reachableSource(client, withShortTimeout(url));
+  // The operator may have shut the source down.
+  const fenced = await keepEarlierFence(await findMasters(source).catch(() => []));
+  if (fenced !== null) return fenced;
+  throw new RkvError('CONFLICT', 'an earlier command cut over, but Redis still accepts writes', {
+    hint: 'list what rkv lacks with rkv migrate verify, and shut Redis down; or accept this with --no-fence',
+  });
 }
 
 /**
- * Waits until the source's writes have stopped and rkv has all of them, then opens rkv to writes.
- * It may be run again after any failure.
+ * After a cutover without the source, fences a Redis that has come back without its data. Returns no
+ * server if Redis is down, or cannot be fenced.
+ */
+export async function fenceLostSource(
+  client: Client,
+  url: RedisOptions,
+  mode: FenceMode,
+): Promise<FencedServer[]> {
+  if (mode === 'off') return [];
+  try {
+    const source = await reachableSource(client, withShortTimeout(url));
+    const fence = new SourceFence(source, mode);
+    await fence.prepare(await findMasters(source));
+    await fence.raise();
+    return await fence.keep();
+  } catch (error) {
+    if (error instanceof RkvError) return [];
+    throw error;
+  }
+}
+
+/**
+ * Waits until the source's writes have stopped, makes it refuse further ones, and opens rkv to writes
+ * once it has them all. It may be run again after any failure.
  *
  * @throws {RkvError} `NOT_FOUND` without an import. `TIMEOUT`, which leaves the import open and the
- *   source unpaused. `CONFLICT` if the import follows other databases or has uncertain writes,
- *   another command ended it, or the source took a late write.
+ *   source writable. `CONFLICT` if the import follows other databases, has uncertain writes or lacks
+ *   indexes, if another command ended it, or if the source cannot be fenced or took a late write.
  */
 export async function cutOver(client: Client, options: CutoverOptions): Promise<CutoverResult> {
   if ((options.pauseMs ?? Infinity) < 2 * PAUSE_RESERVE_MS)
@@ -365,7 +478,7 @@ export async function cutOver(client: Client, options: CutoverOptions): Promise<
   const checkpoint = await effectiveCheckpoint(client, id);
   checkDatabases(checkpoint, options.source.database, options.targetDatabase);
   if (phase === 'loading') {
-    if (!options.acceptsUncertain) refuseUncertainWrites(checkpoint);
+    checkCopy(checkpoint, options);
     const source = await reachableSource(client, options.source);
     return drainAndFinish(client, { ...options, source });
   }
@@ -373,7 +486,9 @@ export async function cutOver(client: Client, options: CutoverOptions): Promise<
   return {
     waitedMs: 0,
     pausedUntil: null,
+    fenced: options.fence === 'off' ? [] : await confirmFence(client, options.source),
     alreadyCutOver: true,
-    ...caveatsOf(checkpoint),
+    // Only a cutover without the source records problems, and it cannot copy the notifications.
+    ...caveatsAfterCutover(checkpoint, checkpoint?.problems ? null : ''),
   };
 }

@@ -81,6 +81,7 @@ import {
 import { RecopyNeeded, ReplicationLink } from './replication.js';
 import { SeekableFile } from './seekable-file.js';
 import { SkippedKeys } from './skipped-keys.js';
+import { findEarlierFence } from './source-fence.js';
 import { readSourceIndexes } from './source-indexes.js';
 import { checkHeadroom } from './source-memory.js';
 import {
@@ -366,7 +367,9 @@ export class Follower {
   }
 
   readonly #reportOmission = (omission: string): void => {
-    if (!this.#omitted.has(omission)) this.#options.warn(describeOmission(omission));
+    // The cutover copies the notifications, and reports them only if it cannot.
+    if (!this.#omitted.has(omission) && omission !== OMISSIONS.notifications)
+      this.#options.warn(describeOmission(omission));
     this.#omitted.add(omission);
   };
 
@@ -484,6 +487,11 @@ export class Follower {
         { hint: 'use rkv import to keep them, or drop them with: rkv exec FLUSHALL' },
       );
     await this.#refuseAfterCutover();
+    const undo = (await Promise.all((await this.#findMasters()).map(findEarlierFence))).flat();
+    if (undo.length > 0)
+      this.#options.warn(
+        `Redis refuses writes since an earlier cutover; to undo that, run: ${undo.join('; ')}`,
+      );
     await this.#session.open();
   }
 
@@ -802,6 +810,7 @@ export class Follower {
         for (const [index, master] of session.checkpoint.masters.entries())
           masters.push({ ...master, skipped: await this.#loadSnapshot(index, signal) });
         await spool.syncNames();
+        await session.endCopy();
         await session.commit({ phase: 'following', masters });
       } catch (thrown) {
         signal.throwIfAborted();

@@ -36,7 +36,12 @@ export function refusal(problems: readonly Problem[]): RkvError {
 
 export function spoolProblems(checkpoint: Checkpoint | null, directory: string): Problem[] {
   if (checkpoint === null || (checkpoint.phase === 'copying' && !checkpoint.candidate))
-    return [{ message: 'rkv has not received a complete snapshot', remedy: 'rkv migrate abort' }];
+    return [
+      {
+        message: 'rkv has not received a complete snapshot',
+        remedy: 'rkv migrate abort --without-source',
+      },
+    ];
   const { spool } = checkpoint.candidate ?? checkpoint;
   if (findSpool(spool, directory)) return [];
   const data =

@@ -268,7 +268,7 @@ function* findWarnings(
   if (restore?.backupId === IMPORT_BACKUP_ID && isUnfinished(restore))
     yield restore.phase === 'finishing'
       ? 'A cutover is unfinished. Run `rkv migrate cutover --from URL` again, then `rkv migrate verify`.'
-      : 'An import was unfinished, and may have lost writes. Run `rkv migrate follow --from URL` to copy again, or `rkv migrate abort`.';
+      : 'An import was unfinished, and may have lost writes. Run `rkv migrate follow --from URL` to copy again, or `rkv migrate abort --from URL`.';
   else if (restore !== undefined && isUnfinished(restore))
     yield 'A restore is unfinished. Run `rkv backup restore` again, or `rkv backup abort-restore`.';
   // In these phases, running the restore again loads nothing.
