@@ -166,9 +166,10 @@ it('a node that missed the first user serves only probes and the status, on ever
   onTestFinished(() => anonymous.close());
   expect(
     await Promise.all([
-      ...['/livez', '/v1/status', '/metrics', '/readyz', '/v1/kv/k?consistency=stale'].map(http),
+      ...['/livez', '/v1/status', '/metrics', '/readyz'].map(http),
+      fetch(`http://${addresses.http}/v1/kv/k`).then((response) => response.text()),
       redis('READONLY\r\nGET k\r\n'),
-      anonymous.get('k', { consistency: 'stale' }).catch(() => 'refused'),
+      anonymous.get('k').catch(({ message }) => message),
       anonymous.admin.status().then(({ cluster }) => cluster.health),
       askPlaintext(3).catch(({ code }) => code),
     ]),
@@ -177,9 +178,9 @@ it('a node that missed the first user serves only probes and the status, on ever
     200,
     200,
     503,
-    503,
+    expect.stringContaining('whether the cluster has users'),
     expect.stringMatching(/^-TRYAGAIN .*has users.*\r\n$/),
-    'refused',
+    expect.stringContaining('whether the cluster has users'),
     'unavailable',
     'UNAUTHENTICATED',
   ]);
