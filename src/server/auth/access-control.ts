@@ -31,7 +31,12 @@ export interface Credentials {
 /** Parses an `Authorization` header with the Basic scheme (RFC 7617), or returns null. */
 export function parseBasicAuth(header: unknown): Credentials | null {
   if (typeof header !== 'string' || !/^basic /i.test(header)) return null;
-  const bytes = Buffer.from(header.slice('basic '.length), 'base64');
+  const token = header.slice('basic '.length).trim();
+  const bytes = Buffer.from(token, 'base64');
+  // The decoder skips whatever is not base64, so a token with more text in it would log in too.
+  const spellings = [bytes.toString('base64'), bytes.toString('base64url')];
+  const unpadded = (text: string): string => text.replace(/={1,2}$/, '');
+  if (!spellings.map(unpadded).includes(unpadded(token))) return null;
   const colon = bytes.indexOf(':');
   if (colon < 0) return null;
   return {

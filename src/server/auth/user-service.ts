@@ -11,6 +11,7 @@ import {
   MAX_PATTERN_BYTES,
   NO_GRANTS,
   PRESETS,
+  requireIntactPassword,
   type User,
   type UserChange,
   type UserRecord,
@@ -162,6 +163,7 @@ export class UserService {
   /** Succeeds if an identical user exists, so that it is safe to retry. */
   async add(actor: Actor, name: string, change: UserChange): Promise<User> {
     ensure(change.password !== undefined, 'a new user needs a password');
+    requireIntactPassword(change.password ?? '', 'the password');
     const { put } = await this.#commit(actor, async (users) => {
       const existing = users.get(name);
       const passwordHashes = existing?.passwordHashes ?? [];
@@ -178,6 +180,7 @@ export class UserService {
   }
 
   async update(actor: Actor, name: string, change: UserChange): Promise<User> {
+    requireIntactPassword(change.password ?? '', 'the password');
     const { put } = await this.#commit(actor, async (users) => {
       const user = users.get(name);
       if (user === undefined) throw noSuchUser(name);
