@@ -4,11 +4,17 @@ import { DEFAULT_MARK_INTERVAL_MS } from '../../src/api/archive.js';
 import { retryFor } from '../../src/api/retry.js';
 import { ClientCommand, durationFlag } from '../../src/cli/client-command.js';
 import { runUntilSignal } from '../../src/cli/exit.js';
+import { printJsonToStderr, printToStderr } from '../../src/cli/output.js';
 import { transferTimeoutFlag } from '../../src/cli/transfer.js';
 import type { AdminClient } from '../../src/client/admin.js';
 import { systemClock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
-import { GIB, parseBytes, parseDurationFlag } from '../../src/config/units.js';
+import {
+  explainAmbiguousSize,
+  GIB,
+  parseBytes,
+  parseDurationFlag,
+} from '../../src/config/units.js';
 import type { ArchiverEvent } from '../../src/tools/archive/events.js';
 import { describePoint } from '../../src/tools/archive/point-id.js';
 
@@ -24,7 +30,7 @@ const sizeFlag = Flags.custom<number>({
     if (bytes !== null) return bytes;
     throw new RkvError(
       'USAGE',
-      `--${name}: invalid size '${text}'; use a value like 500MiB or 2GiB`,
+      `--${name}: invalid size '${text}'; ${explainAmbiguousSize(text) ?? 'use a value like 500MiB or 2GiB'}`,
     );
   },
 });
@@ -49,7 +55,8 @@ const periodFlag = Flags.custom<number>({
 function logEvent(event: ArchiverEvent, isStructured: boolean): void {
   const time = new Date().toISOString();
   const text = `${time} ${event.level === 'warning' ? 'warning: ' : ''}${event.message}`;
-  process.stderr.write(`${isStructured ? JSON.stringify({ time, ...event }) : text}\n`);
+  if (isStructured) printJsonToStderr({ time, ...event });
+  else printToStderr(text);
 }
 
 /** Waits briefly for a cluster that is still starting. */

@@ -46,7 +46,7 @@ const PEM_LIMIT = { of: 'a PEM file', maxBytes: 4 * 1024 * 1024 };
 /**
  * Reads a certificate or key. Removes indentation, as in a copy from YAML, which OpenSSL cannot read.
  *
- * @param source - The option that named the file, for the error message.
+ * @param source - The option that named the file, such as `tlsKeyFile` or `--cacert`.
  * @throws {RkvError} `USAGE` if the file is unreadable, encrypted or not in PEM format, or `LIMIT`.
  */
 export async function readPem(path: string, source: string): Promise<string> {
@@ -55,8 +55,9 @@ export async function readPem(path: string, source: string): Promise<string> {
     throw new RkvError(cause.code, `${source}: ${cause.message}`, { cause, ...(hint && { hint }) });
   });
   const pem = text.replace(/\r\n?/g, '\n').replace(/^[ \t]+/gm, '');
-  const hasCertificate = pem.includes('-----BEGIN CERTIFICATE');
-  if (!hasCertificate && /^(-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED)/m.test(pem))
+  // A file of certificates may contain a key that is never used.
+  const needsKey = /key/i.test(source) || !pem.includes('-----BEGIN CERTIFICATE');
+  if (needsKey && /^(-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED)/m.test(pem))
     throw new RkvError('USAGE', `${source}: the key in ${path} is encrypted with a passphrase`, {
       hint: `openssl pkey -in ${path} -out NEW_FILE writes it without one`,
     });

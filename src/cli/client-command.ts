@@ -69,6 +69,7 @@ export async function credentialsFromFlags(
   const { RKV_USER, RKV_PASSWORD, RKV_PASSWORD_FILE } = process.env;
   const user = flags.user ?? RKV_USER;
   const file = flags['password-file'] ?? (RKV_PASSWORD ? undefined : RKV_PASSWORD_FILE);
+  if (flags['password-file'] === '') throw new RkvError('USAGE', '--password-file is empty');
   const password = file
     ? await readPasswordFile(file)
     : requireIntactPassword(RKV_PASSWORD ?? '', 'RKV_PASSWORD');
@@ -102,9 +103,17 @@ async function tlsFromFlags(
   defaults: TlsOptions | undefined,
 ): Promise<TlsOptions | undefined> {
   const { cacert, 'client-cert': cert, 'client-key': key, 'server-name': serverName } = flags;
-  // Ignoring it would send the password without TLS.
-  if (cacert === '') throw new RkvError('USAGE', '--cacert is empty; name a file, or omit it');
-  if (!(flags.tls || cacert || cert || key || serverName)) return defaults;
+  if (!(flags.tls || cacert || cert || key || serverName)) {
+    // An unset variable in a script must not send the password in plaintext.
+    const empty = Object.entries(tlsFlags).find(
+      ([name, { env = '' }]) => (flags[name as keyof TlsFlags] ?? process.env[env]) === '',
+    );
+    if (defaults !== undefined || empty === undefined) return defaults;
+    throw new RkvError(
+      'USAGE',
+      `--${empty[0]} or ${empty[1].env} is empty; give it a value, or remove it`,
+    );
+  }
   return {
     ...defaults,
     ...(cacert && { ca: await readPem(cacert, '--cacert') }),

@@ -44,7 +44,10 @@ export const OPTION_SPECS = {
     'Name of the cluster. A node with --ordinal joins only a cluster of this name.',
   ),
   clusterId: text(null, 'Cluster ID. Defaults to the one in the data directory, or a new one.'),
-  dataDir: path('./data', 'Data directory, created with mode 0700.'),
+  dataDir: path(
+    './data',
+    'Data directory, created with mode 0700. With --config, the default is beside that file.',
+  ),
   engine: {
     type: 'enum',
     values: ['level', 'memory'],
@@ -54,7 +57,7 @@ export const OPTION_SPECS = {
       'member.',
   },
   allowStockLeveldb: flag(
-    'Open a compressed store even if the patched LevelDB does not load. A damaged table can then return overwritten values.',
+    'Use the stock LevelDB if the patched one does not load. A damaged table can then return overwritten values.',
   ),
   holdClusterVersion: flag(
     'Keep the cluster version from rising, so that an upgrade can still be rolled back.',

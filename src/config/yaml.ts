@@ -23,6 +23,8 @@ const MAX_DEPTH = 32;
 /** The types of YAML's core schema. Other tools give other tags a meaning, as in `!env DATA`. */
 const CORE_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|map|seq)$/;
 const MERGE_KEY = '<<';
+/** The library takes a line that is no entry for the start of a long key, and says that instead. */
+const NOT_AN_ENTRY = "expected 'name: value' with a plain space after the colon, or a # comment";
 
 /** An integer is a bigint, and any other number a number. */
 export type YamlScalar = string | bigint | number | boolean | null;
@@ -106,12 +108,13 @@ function parseWithinLimits(
   Object.assign(composer, {
     onError(
       at: number | [number] | { offset: number },
-      _code: string,
+      code: string,
       reason: string,
       isWarning = false,
     ) {
-      if (!isWarning)
-        fail(typeof at === 'number' ? at : 'offset' in at ? at.offset : at[0], reason);
+      if (isWarning) return;
+      const offset = typeof at === 'number' ? at : 'offset' in at ? at.offset : at[0];
+      fail(offset, code === 'MULTILINE_IMPLICIT_KEY' ? NOT_AN_ENTRY : reason);
     },
   });
   const [document, second] = composer.compose(tokens(), true, text.length);

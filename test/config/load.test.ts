@@ -148,6 +148,7 @@ describe('a file as people write it', () => {
     ['httpAllowedHosts: *.example.com', 'quote text with a *'],
     ['shards: 1\n---\nadminPasswordFile: a', ':2: expected only one YAML document'],
     [' \n', 'is empty'],
+    ['shards:\u00a01\nnodeId: 2', 'a plain space after the colon'],
   ])('refuses %j by name', async (text, message) => {
     expect(await usageMessage(load(text))).toContain(message);
   });

@@ -2,7 +2,7 @@
 import { truncate, writeFile } from 'node:fs/promises';
 import { beforeAll, expect, it } from 'vitest';
 import { MAX_TXN_ITEMS } from '../../src/api/limits.js';
-import { useSandbox } from './support.js';
+import { reserveBasePort, useSandbox } from './support.js';
 
 const sandbox = useSandbox('all');
 const env = { NODE_OPTIONS: '--max-old-space-size=160' };
@@ -23,6 +23,12 @@ it.each([
 ])('refuses %j', async (args, message) => {
   const result = await sandbox.rkv(args, { env });
   expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
+});
+
+it('does not take an empty RKV_CACERT for plaintext', async () => {
+  const args = ['get', 'k', '--endpoints', `127.0.0.1:${await reserveBasePort()}`];
+  const result = await sandbox.rkv(args, { env: { RKV_CACERT: '' } });
+  expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining('RKV_CACERT is empty') });
 });
 
 const puts = (count: number) => ({

@@ -372,8 +372,8 @@ function describe(
 export const writePlan = (file: string, plan: RecoveryPlan): Promise<void> =>
   replaceFile(resolve(file), `${JSON.stringify(plan, null, 2)}\n`);
 
-/** A plan has about 1 KB for each shard. */
-const PLAN_LIMIT = { of: 'a recovery plan', maxBytes: 4 * 1024 * 1024 };
+/** A plan lists every key of an unfinished transaction, and must never be too large to apply. */
+const PLAN_LIMIT = { of: 'a recovery plan', maxBytes: 256 * 1024 * 1024 };
 
 /** @throws {RkvError} `LIMIT`, or `USAGE` if the file is unreadable or is not a plan in the current format. */
 export async function readPlan(file: string): Promise<RecoveryPlan> {

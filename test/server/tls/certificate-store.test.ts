@@ -46,7 +46,10 @@ it.each<[string, (pem: string) => string]>([
 
 it.each(['pkcs8', 'sec1'] as const)('says that a %s key is encrypted', async (type) => {
   const encoding = { type, format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' } as const;
-  await writeFile(path('locked.key'), createPrivateKey(read('node.key')).export(encoding));
+  await writeFile(
+    path('locked.key'),
+    read('node.crt') + createPrivateKey(read('node.key')).export(encoding),
+  );
   await expect(open('node', { tlsKeyFile: path('locked.key') })).rejects.toThrow('is encrypted');
 });
 
