@@ -9,6 +9,7 @@ import type { Client } from '../src/client/client.js';
 import type { ExecuteOptions } from '../src/client/types.js';
 import { RkvError } from '../src/common/errors.js';
 import { nearestName } from '../src/config/suggest.js';
+import { isPublish } from '../src/kv/commands/publish.js';
 import { type CommandSpec, fitsArity, isWrite, keyIndexes } from '../src/kv/commands/spec.js';
 import { COMMAND_TABLE, findSpec, normalizeCommand } from '../src/kv/commands/table.js';
 
@@ -33,7 +34,7 @@ function execute(
 ): Promise<Reply> {
   return client.execute(command, options).then(unwrapReply, (error: RkvError) => {
     // The client assumes that a command it does not know may write.
-    if (error.code !== 'OUTCOME_UNKNOWN' || isWrite(spec)) throw error;
+    if (error.code !== 'OUTCOME_UNKNOWN' || isWrite(spec) || isPublish(spec.name)) throw error;
     throw new RkvError('TIMEOUT', 'no response before the deadline');
   });
 }

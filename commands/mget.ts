@@ -8,7 +8,7 @@ export default class Mget extends DataCommand<typeof Mget> {
   static override description =
     'Prints a tab-separated key and value for each existing key, in argument order. The ' +
     'result is a snapshot, except for stale reads. Exits with 1 if any key does ' +
-    'not exist.';
+    'not exist, and fails if one is not a string.';
   static override examples = ['<%= config.bin %> mget a b c -o json'];
   static override args = {
     keys: Args.string({ required: true, multiple: true, ignoreStdin: true }),

@@ -43,8 +43,8 @@ export default class Watch extends ClientCommand<typeof Watch> {
       description: 'Exit after this many events, not counting markers',
       min: 1,
     }),
-    'stdin-only': Flags.boolean({
-      description: 'Give the command the key and value only on stdin, as the event has them',
+    'no-value': Flags.boolean({
+      description: 'Run the command without RKV_EVENT_VALUE, for values of any type and size',
     }),
     hex: dataFlags.hex,
     'allow-empty-key': dataFlags['allow-empty-key'],
@@ -112,10 +112,10 @@ export default class Watch extends ClientCommand<typeof Watch> {
   }
 
   async #handle(client: Client, event: WatchEvent, signal: AbortSignal): Promise<number> {
-    const { hex, 'stdin-only': isStdinOnly } = this.flags;
+    const { hex, 'no-value': omitsValue } = this.flags;
     if (this.#commandLine.length > 0) {
-      const complete = isStdinOnly ? event : await withValue(client, event);
-      return runForEvent(this.#commandLine, complete, { hex, isStdinOnly }, signal);
+      const complete = omitsValue ? event : await withValue(client, event);
+      return runForEvent(this.#commandLine, complete, { hex, omitsValue }, signal);
     }
     await writeStdout(await formatEvent(event, this.format, this.byteStyle));
     return 0;

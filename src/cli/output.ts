@@ -58,6 +58,15 @@ const toJson = (value: unknown, isTerminal: boolean): string =>
 const withNewline = (view: string | Uint8Array): string | Uint8Array =>
   typeof view === 'string' && view !== '' && !view.endsWith('\n') ? `${view}\n` : view;
 
+/** Two or more columns in capitals. */
+const TABLE_HEADING = /^[A-Z][A-Z/ ]* {2}[A-Z][A-Z/ ]*$/gm;
+
+/** Runs after escaping, which cannot tell our escape sequences from those in users' text. */
+const withBoldHeadings = (tables: string): string =>
+  process.env.NO_COLOR || process.env.TERM === 'dumb'
+    ? tables
+    : tables.replace(TABLE_HEADING, '\x1b[1m$&\x1b[22m');
+
 /** Renders a result in the requested format, falling back to JSON. Only `raw` reaches a terminal unescaped. */
 export async function render(
   value: unknown,
@@ -69,6 +78,8 @@ export async function render(
     isTerminal
       ? escapeBytes(Buffer.from(withNewline(view)), { keepLayout: true })
       : withNewline(view);
+  const showTable = (view: string) =>
+    isTerminal ? withBoldHeadings(String(show(view))) : show(view);
   switch (format) {
     case 'json':
       return toJson(value, isTerminal);
@@ -76,13 +87,12 @@ export async function render(
       return toYaml(value, isTerminal);
     case 'raw':
       return views.raw?.() ?? withNewline(views.text?.() ?? toJson(value, false));
-    case 'table': {
-      const view = views.table ?? views.text;
-      return view === undefined ? toJson(value, true) : show(view());
-    }
+    case 'table':
+      if (views.table !== undefined) return showTable(views.table());
+      return views.text === undefined ? toJson(value, true) : show(views.text());
     case undefined:
       if (views.text !== undefined) return show(views.text());
-      if (isTerminal && views.table !== undefined) return show(views.table());
+      if (isTerminal && views.table !== undefined) return showTable(views.table());
       return toJson(value, isTerminal);
   }
 }

@@ -62,20 +62,22 @@ export async function withValue(client: Client, event: WatchEvent): Promise<Watc
   if (stored?.revision === event.revision)
     return { ...event, value: asBuffer(stored.value), isValueOmitted: false };
   const problem = 'its value was too large for the event, and has changed since';
-  throw undeliverable(event, problem, '--stdin-only');
+  throw undeliverable(event, problem, '--no-value');
 }
 
 function toEnvValue(event: KeyEvent, field: 'key' | 'value', hex: boolean): string | undefined {
   const bytes = event[field];
+  if (bytes === null && event.type === 'put')
+    throw undeliverable(event, `its type is ${event.valueType}, not string`, '--no-value');
   if (bytes === null) return undefined;
   const text = hex ? Buffer.from(bytes.toString('hex')) : bytes;
   if (text.length > MAX_ENV_BYTES) {
     const problem = `its ${field} needs ${text.length} bytes, and a variable holds ${MAX_ENV_BYTES}`;
-    throw undeliverable(event, problem, '--stdin-only');
+    throw undeliverable(event, problem, '--no-value');
   }
   if (isUtf8(text) && !text.includes(0)) return text.toString();
   const problem = `its ${field} has NUL or invalid UTF-8, which a variable cannot hold`;
-  throw undeliverable(event, problem, '--hex or --stdin-only');
+  throw undeliverable(event, problem, field === 'key' ? '--hex' : '--hex or --no-value');
 }
 
 /**
@@ -87,16 +89,16 @@ function toEnvValue(event: KeyEvent, field: 'key' | 'value', hex: boolean): stri
 export async function runForEvent(
   [command = '', ...args]: readonly string[],
   event: WatchEvent,
-  { hex, isStdinOnly }: { readonly hex: boolean; readonly isStdinOnly: boolean },
+  { hex, omitsValue }: { readonly hex: boolean; readonly omitsValue: boolean },
   signal: AbortSignal,
 ): Promise<number> {
   const variable = (field: 'key' | 'value') =>
-    'key' in event && !isStdinOnly ? toEnvValue(event, field, hex) : undefined;
+    'key' in event ? toEnvValue(event, field, hex) : undefined;
   const env = {
     ...process.env,
     RKV_EVENT_TYPE: event.type,
     RKV_EVENT_KEY: variable('key'),
-    RKV_EVENT_VALUE: variable('value'),
+    RKV_EVENT_VALUE: omitsValue ? undefined : variable('value'),
     RKV_EVENT_VALUE_TYPE: ('key' in event && event.valueType) || undefined,
     RKV_EVENT_REVISION: 'revision' in event ? String(event.revision) : undefined,
     RKV_EVENT_TOKEN: event.token,

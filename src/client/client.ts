@@ -293,7 +293,11 @@ export class Client {
     return this.#run(rawCall('append', [toBytes(key), toBytes(value)]), options);
   }
 
-  /** Reads keys atomically. Returns the values in argument order, with null for missing keys. */
+  /**
+   * Reads keys atomically. Returns the values in argument order, with null for missing keys.
+   *
+   * @throws {RkvError} `WRONG_TYPE` if a key does not hold a string.
+   */
   async mget(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Value | null)[]> {
     if (keys.length === 0) return [];
     return this.#run(mgetCall(keys.map(toBytes)), options);

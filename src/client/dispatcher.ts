@@ -381,7 +381,9 @@ export class Dispatcher implements ConnectionOwner {
     if (this.#unrouted.length > 0) this.#continueDialing();
     for (const pending of sent) {
       pending.onAttemptLost();
-      if (pending.attempts <= 2 && !pending.isLong) this.#route(pending);
+      if (!pending.mayResend)
+        this.#complete(pending, pending.finalError(new RkvError('UNREACHABLE', reason)));
+      else if (pending.attempts <= 2 && !pending.isLong) this.#route(pending);
       else this.#retryLater(pending);
     }
     for (const pending of unsent) this.#route(pending);
@@ -417,7 +419,7 @@ function validateTimeout(timeoutMs: number): void {
  * immediately, because a short wait will not free disk space.
  */
 function isRetryable(pending: PendingRequest, error: RkvError): boolean {
-  if (error.code === 'OUTCOME_UNKNOWN') return pending.isWrite;
+  if (error.code === 'OUTCOME_UNKNOWN') return pending.isWrite && pending.mayResend;
   // The request's timestamp was wrong (for example after a suspend). It can be replaced only if no
   // attempt may have been applied, since the shard may have dropped the deduplication record.
   if (error.code === 'EXPIRED') return !pending.maybeApplied;

@@ -75,6 +75,11 @@ export class PendingRequest implements WireRequest {
     return this.sequence !== 0;
   }
 
+  /** A message bypasses the log, so no shard could tell that a second attempt repeats the first. */
+  get mayResend(): boolean {
+    return !this.maybeApplied || !/^s?publish$/i.test(this.command.name);
+  }
+
   /** The node limits a long command, and the connection's keepalive detects a dead node. */
   get ignoresDeadline(): boolean {
     return this.sent && this.isLong && !this.hasOwnTimeout;

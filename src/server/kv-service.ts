@@ -173,7 +173,7 @@ export class KvService {
     return applied;
   }
 
-  /** Returns the values in order, with null for a key that is missing or not a string. */
+  /** Returns the values in order, with null for a missing key. Rejects with `WRONG_TYPE` like `get`. */
   async batchGet(
     context: CallContext,
     keys: readonly Uint8Array[],

@@ -1,7 +1,7 @@
 /** Users' text must not control a terminal, and a URL's password must not reach stderr. */
 import type { Command } from '@oclif/core';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
 import Exec from '../../commands/exec.js';
 import Get from '../../commands/get.js';
@@ -78,6 +78,15 @@ it.each([undefined, 'json', 'yaml'] as const)('escapes an event with -o %s', asy
 it('escapes an error that quotes an argument', async () => {
   const { stderr } = await runCommand(Get, ['--hex', 'a\x1b[2J\u202e']);
   expect(stderr).toContain(String.raw`'a\x1b[2J\xe2\x80\xae'`);
+});
+
+it("makes a table's heading bold, and nothing else", async () => {
+  vi.stubEnv('NO_COLOR', '').stubEnv('TERM', 'xterm');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const table = () => 'ID  NAME\n1   \x1b[1mann';
+  expect(await render(null, { table }, undefined, true)).toBe(
+    '\x1b[1mID  NAME\x1b[22m\n1   \\x1b[1mann\n',
+  );
 });
 
 it('leaves ordinary text alone', () => {

@@ -20,7 +20,7 @@ const run = (event: KeyEvent, expected: string, options = {}) =>
   runForEvent(
     ['sh', '-c', 'test "$RKV_EVENT_KEY=$RKV_EVENT_VALUE" = "$0"', expected],
     event,
-    { hex: false, isStdinOnly: false, ...options },
+    { hex: false, omitsValue: false, ...options },
     new AbortController().signal,
   );
 
@@ -32,11 +32,14 @@ it.each([
 ])('needs a flag for the key %j with the value %j', async (key, value, message, hex) => {
   await expect(run(put(key, value), '')).rejects.toThrow(message);
   expect(await run(put(key, value), hex, { hex: true })).toBe(0);
-  expect(await run(put(key, value), '=', { isStdinOnly: true })).toBe(0);
 });
 
-it('refuses a value that is too long for a variable', async () => {
-  await expect(run(put('k', 'v'.repeat(200_000)), '')).rejects.toThrow('needs 200000 bytes');
+it.each([
+  ['needs 200000 bytes', put('k', 'v'.repeat(200_000))],
+  ['its type is hash', { ...put('k', null), valueType: 'hash', isValueOmitted: false }],
+])('needs --no-value: %s', async (message, event) => {
+  await expect(run(event, '')).rejects.toThrow(message);
+  expect(await run(event, 'k=', { omitsValue: true })).toBe(0);
 });
 
 it('reads an omitted value only at the revision of its event', async () => {
@@ -44,6 +47,6 @@ it('reads an omitted value only at the revision of its event', async () => {
     ({ get: async () => ({ value: Buffer.from('v'), revision }) }) as unknown as Client;
   expect(await withValue(storing(7), put('k', null))).toEqual(put('k', 'v'));
   await expect(withValue(storing(8), put('k', null))).rejects.toMatchObject({
-    details: { hint: '--stdin-only, or --resume=T to skip this event' },
+    details: { hint: '--no-value, or --resume=T to skip this event' },
   });
 });

@@ -2,15 +2,22 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { BLOCKING_COMMAND_NAMES } from '../../src/client/blocking.js';
 import { connect } from '../../src/client/connect.js';
+import { openChannel } from '../../src/client/connection.js';
+import { loginInterceptors } from '../../src/client/security.js';
 import { RkvError } from '../../src/common/errors.js';
 import { COMMAND_TABLE } from '../../src/kv/commands/table.js';
+import { encodeWaitRequest, WAIT_PATH } from '../../src/rpc/codec/client/wait.js';
+import { passThrough } from '../../src/rpc/codec/wire.js';
+import { IMPLICIT_USER } from '../../src/server/auth/user-service.js';
+import { memoryAccessControl } from '../server/auth/support.js';
 import { startFakeNode } from './support/fake-node.js';
 import { until } from './support/harness.js';
 
-async function setUp() {
+async function setUp(auth = memoryAccessControl().auth, login = {}) {
   /** The function that gives each current waiter its turn. */
   const waiters = new Set<() => void>();
   const node = await startFakeNode({
+    auth,
     awaitTurn(_command, _plan, _user, onTurn) {
       let cancel = (): void => undefined;
       const result = new Promise<null>((resolve) => {
@@ -24,7 +31,7 @@ async function setUp() {
       return { result, isRegistered: true, cancel };
     },
   });
-  const client = await connect({ endpoints: [node.address] });
+  const client = await connect({ endpoints: [node.address], ...login });
   onTestFinished(() => client.close().then(() => node.close()));
   const wake = async (): Promise<void> => {
     await until(() => waiters.size === 1);
@@ -94,4 +101,35 @@ it('does not wait without BLOCK, or with invalid arguments', async () => {
   const { client } = await setUp();
   expect(await client.call('XREAD', ['STREAMS', 'block', '0'])).toBeNull();
   await expect(client.call('BLPOP', ['q', -1])).rejects.toThrow('timeout is negative');
+});
+
+it('refuses an idempotency key, which would replay an empty attempt', async () => {
+  const { node, client } = await setUp();
+  await expect(client.call('BLPOP', ['q', 0], { idempotencyKey: 'k' })).rejects.toThrow(
+    'does not accept an idempotency key',
+  );
+  expect(node.requests).toEqual([]);
+});
+
+it('lets a user wait only for its own keys, and only while it has them', async () => {
+  const { auth } = memoryAccessControl();
+  const app = { ...IMPLICIT_USER, name: 'app', readKeys: ['app:*'], writeKeys: ['app:*'] };
+  await auth.users.import('first', [{ ...IMPLICIT_USER, name: 'admin' }, app]);
+  const login = { user: 'app', password: 'any' };
+  const { node, client, waiters } = await setUp(auth, login);
+
+  const interceptors = loginInterceptors({ endpoints: [], ...login });
+  const channel = openChannel(node.address, { interceptors });
+  onTestFinished(() => channel.close());
+  const args = [Buffer.from('other'), Buffer.from('0')];
+  const request = encodeWaitRequest({ name: 'blpop', database: 0, args });
+  const replies = channel.makeServerStreamRequest(WAIT_PATH, passThrough, passThrough, request);
+  await expect(replies.toArray()).rejects.toThrow('PERMISSION_DENIED');
+  expect(waiters.size).toBe(0);
+
+  const popped = client.call('BLPOP', ['app:q', 0]).catch((error) => error);
+  await until(() => waiters.size === 1);
+  await auth.users.update('second', 'app', { readKeys: [], writeKeys: [] });
+  expect(await popped).toMatchObject({ code: 'NOT_ALLOWED' });
+  await until(() => waiters.size === 0);
 });

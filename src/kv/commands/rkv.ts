@@ -45,11 +45,11 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
     keys: { ...KEY_SPECS.READ, last: -1 },
     usage: 'key [key ...]',
     complexity: 'O(N) with N keys',
-    summary: 'Like RKV.GET for several keys. Keys of other types count as missing.',
+    summary: 'Like RKV.GET for several keys.',
     handler: (txn, args) =>
       mapToReplies(txn, args, (name) => {
         const key = txn.key(name);
-        return key.type === STRING ? itemReply(txn, key) : null;
+        return key.holds(STRING) ? itemReply(txn, key) : null;
       }),
   },
   {

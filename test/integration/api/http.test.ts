@@ -129,7 +129,7 @@ describe('keys', () => {
     expect((await http('GET /v1/kv?prefix=hash')).json.items).toMatchObject([
       { type: 'hash', value: null },
     ]);
-    expect((await http('POST /v1/batch/get', { keys: ['hash'] })).json.items[0].found).toBe(false);
+    expect((await http('POST /v1/batch/get', { keys: ['hash'] })).json.code).toBe('WRONG_TYPE');
   });
 });
 

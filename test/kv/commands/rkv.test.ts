@@ -137,7 +137,8 @@ describe('commands', () => {
     const driver = await Driver.open();
     await driver.write('hset', 'h', 'f', 'v');
     expect(await driver.read('get', 'h')).toBe('WRONG_TYPE');
-    expect(await driver.read('rkv.mget', 'h')).toBe('[null]');
+    expect(await driver.read('rkv.mget', 'x', 'h')).toBe('WRONG_TYPE');
+    expect(await driver.read('mget', 'h')).toBe('[null]');
     for (const [name, ...args] of [
       ['set', 'x', 'GET'],
       ['incrby', '1'],
