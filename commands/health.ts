@@ -35,8 +35,10 @@ async function checkHealth(client: Client, status: ClusterStatus): Promise<Verdi
     return { health: 'unavailable', reason };
   }
   const probeFailure = await client.admin.probe().then(() => null, describeProbeFailure);
-  if (probeFailure === null)
-    return { health: status.cluster.health, reason, lacksIndex: lacksIndex(status) };
+  if (probeFailure === null) {
+    if (!lacksIndex(status)) return { health: status.cluster.health, reason };
+    return { health: 'degraded', reason: reason ?? 'an index cannot answer', lacksIndex: true };
+  }
   return {
     health: 'unavailable',
     reason: appendLowDiskWarning(describeHalt(status) ?? probeFailure, status),

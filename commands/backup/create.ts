@@ -74,7 +74,10 @@ export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
     if (backup.manifest.keys === 0) this.warn('the cluster has no keys; keep your earlier backups');
     const summary = { ...backupSummary(backup), pausedMs: backup.pausedMs };
     const views = { text: () => `wrote ${isStdout ? 'stdout' : file}: ${describeBackup(backup)}` };
-    if (isStdout) process.stderr.write(await render(summary, views, this.format, false));
+    if (isStdout)
+      process.stderr.write(
+        await render(summary, views, this.format, process.stderr.isTTY === true),
+      );
     else await this.print(summary, views);
   }
 }

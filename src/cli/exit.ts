@@ -5,8 +5,10 @@
 import { writeSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
 import { RkvError } from '../common/errors.js';
+import { escapeText } from '../common/escape.js';
 import { onSignals, signalExitCode } from '../common/process.js';
 import { statStdio } from '../common/stdio.js';
+import { redact } from './redact.js';
 import { reportError } from './report-error.js';
 
 /** 128 + SIGPIPE, the conventional code when the reader closes the pipe (`rkv scan | head`). */
@@ -129,7 +131,9 @@ export async function runUntilSignal<T>(
 export function exitOnSignal(message: string, prefix = '\n'): () => void {
   const unlisten = onSignals((signal) => {
     unlisten();
-    process.stderr.write(`${prefix}${message}\n`, () => process.exit(signalExitCode(signal)));
+    process.stderr.write(`${prefix}${escapeText(redact(message), { keepLayout: true })}\n`, () =>
+      process.exit(signalExitCode(signal)),
+    );
   });
   return unlisten;
 }

@@ -7,6 +7,7 @@
 import { isErrorReply, NULL_ARRAY, type Reply, type TaggedReply } from '../api/reply.js';
 import type { Command } from '../api/request.js';
 import { linkSignals } from '../common/abort.js';
+import { toByteKey } from '../common/bytes.js';
 import { sleepUntilAborted, type Timer } from '../common/clock.js';
 import { RkvError, toRkvError } from '../common/errors.js';
 import { decodeWaitReply, encodeWaitRequest, WAIT_PATH } from '../rpc/codec/client/wait.js';
@@ -28,6 +29,17 @@ const wouldBlock = (reply: Reply): boolean => isErrorReply(reply) && reply.code 
 const isEmpty = (reply: Reply): boolean =>
   reply === null || (reply as TaggedReply).kind === 'null-array' || wouldBlock(reply);
 
+/** Whether a valid blocking command has a timeout, which a stream read has only with BLOCK. */
+function hasTimeout({ name, args }: Command): boolean {
+  if (!name.startsWith('xread')) return true;
+  for (let i = 0; i < args.length; i++) {
+    const option = toByteKey(args[i] as Uint8Array).toUpperCase();
+    if (option === 'BLOCK' || option === 'STREAMS') return option === 'BLOCK';
+    if (option === 'GROUP') i += 2;
+  }
+  return false;
+}
+
 export class BlockingClient {
   readonly #dispatcher: Dispatcher;
   readonly #streams: ServerStreams;
@@ -48,7 +60,8 @@ export class BlockingClient {
     const { clock } = this.#dispatcher;
     const startedAt = clock.monotonic();
     const first = await attempt(original, false);
-    if (!wouldBlock(first)) return first;
+    // A node below cluster version 15 replies nil instead of WOULD_BLOCK.
+    if (!wouldBlock(first) && !(isEmpty(first) && hasTimeout(original))) return first;
 
     let command = original;
     /** Set by the first plan. Until then, failures are retried only for the client's timeout. */

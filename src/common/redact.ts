@@ -4,11 +4,17 @@ export const REDACTED = '***';
 
 /**
  * The password runs to the last `@`, since users forget to encode `@`, `/` and `#`. One slash is
- * enough, because resolving a URL as a path drops the other. The bounds keep the search linear.
+ * enough, because resolving a URL as a path drops the other. The pattern leaves the `@` to
+ * `hidePassword`, since backtracking to it would let a client's long argument stall a node.
  */
-const URL_PASSWORD = /(:\/\/?[^\s:/"]{0,128}:)(?:\\.|[^\s"\\]){1,512}@/g;
-const QUERY_PASSWORD = /([?&]password=)(?:\\.|[^\s"'&\\])+/gi;
+const URL_PASSWORD = /(:\/\/?[^\s:/"]{0,128}:)((?:\\.|[^\s"\\]){1,3072})/g;
+const QUERY_PASSWORD = /([?&](?:password|_token)=)(?:\\.|[^\s"'&\\])+/gi;
+
+function hidePassword(match: string, start: string, rest: string): string {
+  const end = rest.lastIndexOf('@');
+  return end <= 0 ? match : start + REDACTED + rest.slice(end);
+}
 
 /** Replaces the password of each URL in `text`, which may be JSON. */
 export const redactUrls = (text: string): string =>
-  text.replace(URL_PASSWORD, `$1${REDACTED}@`).replace(QUERY_PASSWORD, `$1${REDACTED}`);
+  text.replace(URL_PASSWORD, hidePassword).replace(QUERY_PASSWORD, `$1${REDACTED}`);

@@ -1,8 +1,10 @@
 /** Blocking commands against a node whose queue the test controls. See also coordination.test.ts. */
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { NULL_ARRAY } from '../../src/api/reply.js';
 import { BLOCKING_COMMAND_NAMES } from '../../src/client/blocking.js';
 import { connect } from '../../src/client/connect.js';
 import { openChannel } from '../../src/client/connection.js';
+import { Dispatcher } from '../../src/client/dispatcher.js';
 import { loginInterceptors } from '../../src/client/security.js';
 import { RkvError } from '../../src/common/errors.js';
 import { COMMAND_TABLE } from '../../src/kv/commands/table.js';
@@ -95,6 +97,19 @@ it('returns nil only if the keys are empty after the timeout', async () => {
     store.keyspace.run('rpush', 'q', 'unannounced');
   });
   expect(String(await client.call('BLPOP', ['q', 0.01]))).toBe('q,unannounced');
+});
+
+it('waits although a node of an earlier release has replied nil', async () => {
+  const { node, client, wake } = await setUp();
+  vi.spyOn(Dispatcher.prototype, 'submit').mockImplementationOnce((_command, done) => {
+    setImmediate(() => done(NULL_ARRAY));
+    return null;
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+  const popped = client.call('BLPOP', ['q', 0]);
+  node.store.keyspace.run('rpush', 'q', 'a');
+  await wake();
+  expect(String(await popped)).toBe('q,a');
 });
 
 it('does not wait without BLOCK, or with invalid arguments', async () => {
