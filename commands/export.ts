@@ -3,7 +3,7 @@ import { Args, Flags } from '@oclif/core';
 import { MAX_USER_DATABASE } from '../src/api/limits.js';
 import { ClientCommand } from '../src/cli/client-command.js';
 import { exitOnSignal, setShutdownHook } from '../src/cli/exit.js';
-import { writeStdout } from '../src/cli/output.js';
+import { writeJson, writeStdout } from '../src/cli/output.js';
 import {
   allowIncompleteFlag,
   count,
@@ -86,7 +86,11 @@ export default class Export extends ClientCommand<typeof Export> {
       );
     if (file === '-') {
       // A progress line would garble records that go to the same terminal.
-      if (process.stdout.isTTY) await run(writeStdout, () => undefined);
+      if (process.stdout.isTTY)
+        await run(
+          (lines) => writeJson(String(lines)),
+          () => undefined,
+        );
       else await withTransferProgress('exporting', (report) => run(writeStdout, report));
       return;
     }

@@ -7,7 +7,8 @@ import { RkvError } from '../common/errors.js';
 import { readPasswordFile } from '../config/password-file.js';
 import type { RedisOptions } from '../tools/migrate/redis-source.js';
 import { ClientCommand, durationFlag } from './client-command.js';
-import { printAboveProgress, transferTimeoutFlag } from './transfer.js';
+import { printJsonToStderr, printToStderr } from './output.js';
+import { transferTimeoutFlag } from './transfer.js';
 
 const from = {
   description: 'Redis server or Cluster node: redis[s]://[user@]host[:port][/database]',
@@ -88,9 +89,8 @@ export abstract class ImportCommand<T extends typeof Command> extends ClientComm
 
   protected readonly reportSkipped = (error: RkvError): void => {
     this.skipped++;
-    printAboveProgress(
-      this.structured ? JSON.stringify({ skipped: error.message }) : `skipped ${error.message}`,
-    );
+    if (this.structured) printJsonToStderr({ skipped: error.message });
+    else printToStderr(`skipped ${error.message}`);
   };
 
   protected async redisOptions(from: string): Promise<RedisOptions> {

@@ -37,11 +37,6 @@ function describe({ keys, bytes, fraction }: TransferProgress, elapsedMs: number
   return parts.join(', ');
 }
 
-/** Prints a line to stderr without mixing it with the status line. */
-export function printAboveProgress(line: string): void {
-  process.stderr.write(`${process.stderr.isTTY ? CLEAR_LINE : ''}${line}\n`);
-}
-
 /**
  * Runs `work` while showing the totals that it reports on a status line, which is erased afterwards.
  * The line is drawn on stderr, and only on a terminal. Reporting is cheap enough to do for every key.
