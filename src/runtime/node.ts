@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { deserialize, serialize } from 'node:v8';
 import { MAX_VALUE_BYTES } from '../api/limits.js';
 import { isStaleCopy, PeerRejections } from '../cluster/membership/peer-validator.js';
+import { isLoopback } from '../common/address.js';
 import { must } from '../common/assert.js';
 import { systemClock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
@@ -85,6 +86,11 @@ function validateOptions(options: RaftNodeOptions<unknown, unknown>): Map<NodeId
   }
   const { id, storage, stateMachine, snapshotEntries = 1, retainedLogBytes = 0 } = options;
   checkUsage(members.has(id as NodeId), `id ${id} is not listed in members`);
+  const listen = options.listen ?? must(members.get(id as NodeId), 'own address');
+  checkUsage(
+    isLoopback(listen) || options.insecureListen === true,
+    `${listen} is not a loopback address, and peers are not authenticated; on a trusted network, set insecureListen: true`,
+  );
   checkUsage(storage === 'memory' || Boolean(storage?.dir), "storage must be 'memory' or { dir }");
   checkUsage(snapshotEntries >= 1, 'snapshotEntries must be at least 1');
   checkUsage(retainedLogBytes >= 0, 'retainedLogBytes must not be negative');

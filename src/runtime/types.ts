@@ -34,6 +34,11 @@ export interface RaftNodeOptions<Command, Result> {
   readonly storage: 'memory' | { readonly dir: string };
   /** The `host:port` to bind, if it differs from this node's entry in `members`. */
   readonly listen?: string;
+  /**
+   * Allows listening on an address other than loopback. Peers are not authenticated, so any host
+   * that reaches the port can read and change the state. Set it only on a trusted network.
+   */
+  readonly insecureListen?: boolean;
   /** Entries between snapshots. One is also taken after 64 MiB of entries. Default: 10,000. */
   readonly snapshotEntries?: number;
   /** Log bytes kept after a snapshot, so that slow followers do not need one. Default: 16 MiB. */

@@ -146,6 +146,14 @@ it.each(['wal', 'snapshot', 'node.json'])(
   },
 );
 
+it('listens beyond loopback only with insecureListen', async () => {
+  const open = `0.0.0.0:${basePort + 11}`;
+  for (const overrides of [{ ...single(), listen: open }, { members: { 1: open } }])
+    await expect(start(1, overrides)).rejects.toThrow('set insecureListen: true');
+  const node = await start(1, { ...single(), listen: open, insecureListen: true });
+  expect(await node.items()).toEqual([]);
+});
+
 it('rejects invalid options, invalid commands and a changed membership', async () => {
   await expect(start(4)).rejects.toMatchObject({ code: 'USAGE' });
   const node = await start(1, single());
