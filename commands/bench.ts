@@ -62,6 +62,11 @@ export default class Bench extends ClientCommand<typeof Bench> {
       max: 100_000_000,
       description: 'Number of distinct keys',
     }),
+    'key-prefix': Flags.string({
+      description:
+        'Use the keys PREFIX00000000 and up, overwriting any that exist (default: bench: and a random ID)',
+      helpValue: 'PREFIX',
+    }),
     distribution: Flags.option({
       description: 'Key access distribution',
       options: DISTRIBUTIONS,
@@ -98,6 +103,7 @@ export default class Bench extends ClientCommand<typeof Bench> {
       durationMs: flags.duration,
       warmupMs: flags.warmup,
       keys: flags.keys,
+      keyPrefix: flags['key-prefix'] ?? null,
       distribution: flags.distribution,
       seed: flags.seed,
       timeoutMs: this.timeoutMs,

@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
@@ -85,9 +86,12 @@ export class TempCluster {
     return this.rkv('cluster', ...args, '--name', CLUSTER_NAME);
   }
 
-  /** Runs `rkv bench` with the space-separated `flags`, followed by `args`. */
+  /** Runs `rkv bench` with the space-separated `flags`, followed by `args`. All runs share their keys. */
   async bench(flags: string, ...args: string[]): Promise<BenchReport> {
-    return JSON.parse(await this.rkv('bench', ...flags.split(' '), ...args, '--json'));
+    // A baseline that lacks the flag always uses this prefix.
+    const manifest = await readFile(join(this.#root, 'oclif.manifest.json'), 'utf8');
+    const keys = manifest.includes('"key-prefix"') ? ['--key-prefix', 'bench:0000'] : [];
+    return JSON.parse(await this.rkv('bench', ...flags.split(' '), ...keys, ...args, '--json'));
   }
 
   async status(): Promise<Rkv.ClusterStatus> {

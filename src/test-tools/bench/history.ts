@@ -21,12 +21,12 @@ function toHistoryResult({ kind, reply }: Operation): HistoryResult {
 }
 
 /** @param runId - Prefix of every value written by this run. */
-export function historyLine(operation: Operation, runId: string): string {
+export function historyLine(operation: Operation, runId: string, keyPrefix: string): string {
   const { client, kind, key, id, callUs, returnUs } = operation;
   return formatHistoryLine({
     client,
     op: kind,
-    key: keyName(key),
+    key: keyName(keyPrefix, key),
     args: kind === 'set' ? [String(id)] : [],
     call: Math.floor(callUs),
     return: Math.ceil(returnUs),

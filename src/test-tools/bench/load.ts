@@ -32,6 +32,7 @@ export interface LoadOptions {
   /** Unmeasured time at the start of the run. */
   readonly warmupMs: number;
   readonly keys: number;
+  readonly keyPrefix: string;
   readonly distribution: Distribution;
   readonly seed: number;
   /** Write IDs start at `lastId + 1`. */
@@ -107,7 +108,8 @@ export async function runLoad(
     const kind = prng.below(RATIO_SCALE) < options.reads * RATIO_SCALE ? 'get' : 'set';
     const key = nextKey();
     const id = kind === 'get' ? 0 : ++lastId;
-    const args = kind === 'get' ? [keyBytes(key)] : [keyBytes(key), values(id)];
+    const name = keyBytes(options.keyPrefix, key);
+    const args = kind === 'get' ? [name] : [name, values(id)];
     const callUs = nowUs();
     sent += 1;
     const scheduledUs =

@@ -25,7 +25,9 @@ const DELETE_BATCH_SIZE = 256;
  */
 const DELETIONS_IN_FLIGHT = 4;
 
-export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'runId'> {
+export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'runId' | 'keyPrefix'> {
+  /** Null gives the run a prefix of its own, so that it overwrites and deletes no existing key. */
+  readonly keyPrefix: string | null;
   readonly read: ReadMode;
   readonly timeoutMs: number;
   /** Allows a non-default cluster configuration. */
@@ -95,10 +97,11 @@ async function runBulk<Item>(
 const failureOf = (work: Promise<void>): Promise<string | null> =>
   work.then(() => null).catch((error) => toRkvError(error).message);
 
-function* batchesOf(touched: Uint8Array): Generator<Buffer[]> {
+function* batchesOf(touched: Uint8Array, keyPrefix: string): Generator<Buffer[]> {
   const batch: Buffer[] = [];
   for (const [key, isTouched] of touched.entries())
-    if (isTouched && batch.push(keyBytes(key)) === DELETE_BATCH_SIZE) yield batch.splice(0);
+    if (isTouched && batch.push(keyBytes(keyPrefix, key)) === DELETE_BATCH_SIZE)
+      yield batch.splice(0);
   if (batch.length > 0) yield batch;
 }
 
@@ -132,6 +135,7 @@ export async function runBench(
   // Open the history file first, so that a bad path fails before any key is written.
   const recorder = options.record === null ? null : await HistoryRecorder.open(options.record);
   const runId = newRunId();
+  const keyPrefix = options.keyPrefix ?? `bench:${runId}`;
   const ledger = new Ledger(runId);
   const touched = new Uint8Array(options.keys);
   const bulk = { inFlight: BULK_IN_FLIGHT, timeoutMs, signal };
@@ -143,7 +147,7 @@ export async function runBench(
   const record = (operation: Operation): void => {
     if (operation.kind === 'set') touched[operation.key] = 1;
     if (options.verify) ledger.record(operation);
-    recorder?.write(historyLine(operation, runId));
+    recorder?.write(historyLine(operation, runId, keyPrefix));
   };
 
   let lastId = 0;
@@ -154,14 +158,14 @@ export async function runBench(
       // A retry gets a new write ID: the first attempt may still be applied, even after later writes.
       const id = ++lastId;
       const callUs = nowUs();
-      const reply = await send('set', [keyBytes(key), values(id)]);
+      const reply = await send('set', [keyBytes(keyPrefix, key), values(id)]);
       record({ client: 0, kind: 'set', key, id, callUs, returnUs: nowUs(), reply });
       return reply;
     });
   }
 
   progress(`running ${(options.warmupMs + options.durationMs) / 1000} s`);
-  const result = await runLoad(target, { ...options, lastId, runId }, record, signal);
+  const result = await runLoad(target, { ...options, lastId, runId, keyPrefix }, record, signal);
   const unrecorded = (await recorder?.end()) ?? null;
 
   if (options.verify && !signal.aborted) progress('reading back every acknowledged key');
@@ -169,7 +173,7 @@ export async function runBench(
   const losses: Loss[] = [];
   let keysRead = 0;
   const readBack = runBulk(keys.values(), bulk, async (key) => {
-    const reply = await send('get', [keyBytes(key)]);
+    const reply = await send('get', [keyBytes(keyPrefix, key)]);
     if (reply instanceof RkvError) return reply;
     keysRead += 1;
     const loss = ledger.check(key, reply instanceof Uint8Array ? reply : null);
@@ -195,7 +199,7 @@ export async function runBench(
   if (options.keep) return { ...report, undeleted: null };
   progress('deleting the benchmark keys');
   const limits = { inFlight: DELETIONS_IN_FLIGHT, timeoutMs };
-  const deletion = runBulk(batchesOf(touched), limits, (batch) => send('del', batch));
+  const deletion = runBulk(batchesOf(touched, keyPrefix), limits, (batch) => send('del', batch));
   return { ...report, undeleted: await failureOf(deletion) };
 }
 

@@ -47,9 +47,11 @@ export function keyChooser(distribution: Distribution, keys: number, prng: Prng)
 }
 
 /** Keys have a fixed length, as in redis-benchmark. */
-export const keyName = (number: number): string => `bench:${String(number).padStart(12, '0')}`;
+export const keyName = (prefix: string, number: number): string =>
+  `${prefix}${String(number).padStart(8, '0')}`;
 
-export const keyBytes = (number: number): Buffer => Buffer.from(keyName(number), 'latin1');
+export const keyBytes = (prefix: string, number: number): Buffer =>
+  Buffer.from(keyName(prefix, number));
 
 /** Bytes needed for the run ID, the write ID and a colon. */
 export const VALUE_HEADER_BYTES = 16;

@@ -15,7 +15,7 @@ const write = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'set',
 const read = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'get', id: 0, reply });
 
 const recordedResult = (operation: Operation): string =>
-  (JSON.parse(historyLine(operation, 'test')) as { result: string }).result;
+  (JSON.parse(historyLine(operation, 'test', 'bench:0000')) as { result: string }).result;
 
 describe('a recorded run', () => {
   it('marks a write as refused only if it was definitely not applied', () => {
@@ -37,7 +37,7 @@ describe('a recorded run', () => {
   });
 
   it('rounds call times down and return times up', () => {
-    const line = historyLine(write('OK'), 'test');
+    const line = historyLine(write('OK'), 'test', 'bench:0000');
     expect(JSON.parse(line)).toMatchObject({ client: 3, op: 'set', call: 10, return: 21 });
   });
 
@@ -45,8 +45,8 @@ describe('a recorded run', () => {
     const folder = await mkdtemp(join(tmpdir(), 'rkv-record-'));
     try {
       const recorder = await HistoryRecorder.open(join(folder, 'h'));
-      recorder.write(historyLine(read(null), 'test'));
-      recorder.write(historyLine(write(new RkvError('QUARANTINED', 'why')), 'test'));
+      recorder.write(historyLine(read(null), 'test', 'bench:0000'));
+      recorder.write(historyLine(write(new RkvError('QUARANTINED', 'why')), 'test', 'bench:0000'));
       expect(await recorder.end()).toBeNull();
       const lines = (await readFile(join(folder, 'h'), 'utf8')).trimEnd().split('\n');
       expect([lines[0], lines.at(-1)]).toEqual([RECORDING_BEGIN, RECORDING_END]);

@@ -90,7 +90,7 @@ describe('Ledger', () => {
 
 describe('historyLine', () => {
   it('uses the history file format', () => {
-    expect(JSON.parse(historyLine(write(7, 1.5, 2.5), 'test'))).toEqual({
+    expect(JSON.parse(historyLine(write(7, 1.5, 2.5), 'test', 'bench:0000'))).toEqual({
       client: 0,
       op: 'set',
       key: 'bench:000000000005',
@@ -104,7 +104,7 @@ describe('historyLine', () => {
 
   it('distinguishes refused from unknown, and records read values', () => {
     const line = (operation: Operation): object =>
-      JSON.parse(historyLine(operation, 'test')) as object;
+      JSON.parse(historyLine(operation, 'test', 'bench:0000')) as object;
     const late = new RkvError('OUTCOME_UNKNOWN', 'late');
     expect(line(write(1, 0, 1, late))).toMatchObject({ result: 'unknown' });
     const none = new RkvError('NO_LEADER', 'none');

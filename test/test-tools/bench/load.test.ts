@@ -25,6 +25,7 @@ const OPTIONS: LoadOptions = {
   seed: 3,
   lastId: 0,
   runId: 'test',
+  keyPrefix: 'bench:test',
 };
 
 async function run(
@@ -152,7 +153,7 @@ describe('runLoad', () => {
     for (const operation of operations) ledger.record(operation);
     const losses = ledger
       .keys()
-      .map((key) => ledger.check(key, target.data.get(keyName(key)) ?? null))
+      .map((key) => ledger.check(key, target.data.get(keyName(OPTIONS.keyPrefix, key)) ?? null))
       .filter((loss) => loss !== null);
     expect(ledger.acknowledged).toBe(operations.length);
     expect(losses.length > 0).toBe(every > 0);

@@ -26,6 +26,7 @@ const OPTIONS: BenchOptions = {
   durationMs: 60,
   warmupMs: 10,
   keys: 40,
+  keyPrefix: null,
   distribution: 'uniform',
   seed: 3,
   timeoutMs: 1000,
@@ -126,6 +127,18 @@ describe('runBench', () => {
     target.failWith = new RkvError('NO_LEADER', 'no leader');
     const subject = run({ reads: 0.5, timeoutMs: 10 }, target);
     await expect(subject).rejects.toMatchObject({ code: 'NO_LEADER' });
+  });
+
+  it('overwrites and deletes existing keys only if their prefix is given', async () => {
+    const target = new MemoryTarget();
+    await run({ reads: 0.5, keep: true, keyPrefix: 'bench:0000' }, target);
+    await run({ reads: 0.5, keep: true }, target);
+    const before = new Map(target.data);
+    expect(before.size).toBe(2 * OPTIONS.keys);
+    await run({ reads: 0.5 }, target);
+    expect(target.data).toEqual(before);
+    await run({ reads: 0.5, keyPrefix: 'bench:0000' }, target);
+    expect(target.data.size).toBe(OPTIONS.keys);
   });
 
   it('keeps the keys when asked to', async () => {

@@ -33,6 +33,6 @@ describe('keyChooser', () => {
   });
 
   it('generates fixed-length key names', () => {
-    expect(keyName(0)).toHaveLength(keyName(99_999).length);
+    expect(keyName('k', 0)).toHaveLength(keyName('k', 99_999).length);
   });
 });
