@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { SEARCH_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
+import { SEARCH_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { readIndexes } from '../../src/tools/migrate/indexes.js';
 import { PROJECT, useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
@@ -118,7 +118,7 @@ it('upgrades 1.0.0, indexes its data, and restores the index from its archive', 
         await cluster.restart(id, 'new');
         await progress();
       }
-      await cluster.waitForVersion(SEARCH_CLUSTER_VERSION);
+      await cluster.waitForVersion(SUPPORTED_VERSIONS.max);
       expect(await createIndex(cluster, 2)).toBe('OK');
       await expectOrders(cluster, ORDERS - 2);
       await progress();

@@ -1,4 +1,4 @@
-/** A secure cluster in which each node runs either an old or a new build. */
+/** A cluster with users in which each node runs either an old or a new build. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -23,7 +23,8 @@ const LEVELS = { info: 30, warn: 40, error: 50 };
 
 interface Setup {
   readonly sandbox: Sandbox;
-  readonly certificates: ReturnType<typeof useCertificates>;
+  /** Null for a cluster without TLS. */
+  readonly certificates: ReturnType<typeof useCertificates> | null;
   /** The built trees of the two releases. */
   readonly oldRoot: string;
   readonly newRoot: string;
@@ -87,7 +88,8 @@ export class MixedCluster {
   }
 
   security(user = 'admin') {
-    return { tls: this.setup.certificates.pem(), user, password: PASSWORD };
+    const tls = this.setup.certificates?.pem();
+    return { ...(tls && { tls }), user, password: PASSWORD };
   }
 
   /** Opens a client that prefers the given node. It is closed with the cluster. */
@@ -99,14 +101,14 @@ export class MixedCluster {
   }
 
   async withRedis<T>(id: number, use: (redis: Redis) => Promise<T>): Promise<T> {
-    const { tls, user: username, password } = this.security();
-    const options = { tls, username, password, protocol: 2 as const, retryStrategy: () => null };
+    const { user: username, ...security } = this.security();
+    const options = { ...security, username, protocol: 2 as const, retryStrategy: () => null };
     const redis = new Redis(`redis://${this.address(id, 'redis')}`, options);
     return use(redis).finally(() => redis.disconnect());
   }
 
   /** A node that was not part of the bootstrap joins through node 1. */
-  async start(id: number, build: Build): Promise<void> {
+  async start(id: number, build: Build, flags: readonly string[] = []): Promise<void> {
     const { sandbox, certificates } = this.setup;
     const peers = this.#bootstrapIds.map((each) => `${each}=${this.address(each, 'peer')}`);
     const membership = this.#bootstrapIds.includes(id)
@@ -119,16 +121,18 @@ export class MixedCluster {
       RKV_LISTEN_REDIS: this.address(id, 'redis'),
       RKV_LISTEN_REDIS_CLUSTER: this.address(id, 'redisCluster'),
       RKV_LISTEN_SENTINEL: 'off',
-      RKV_TLS_CA_FILE: certificates.path('ca.crt'),
-      RKV_TLS_CERT_FILE: certificates.path('node.crt'),
-      RKV_TLS_KEY_FILE: certificates.path('node.key'),
+      ...(certificates && {
+        RKV_TLS_CA_FILE: certificates.path('ca.crt'),
+        RKV_TLS_CERT_FILE: certificates.path('node.crt'),
+        RKV_TLS_KEY_FILE: certificates.path('node.key'),
+      }),
       RKV_ADMIN_PASSWORD_FILE: sandbox.path('password'),
       RKV_DIGEST_EVERY_MS: '2000',
       RKV_HOLD_CLUSTER_VERSION: `${build === 'held'}`,
       // Avoids the wrapper process, so that SIGKILL reaches the node itself.
       UV_THREADPOOL_SIZE: '16',
     };
-    const args = ['serve', '--data-dir', this.dataDir(id), ...membership];
+    const args = ['serve', '--data-dir', this.dataDir(id), ...membership, ...flags];
     const child = sandbox.start(args, { env, program: this.#program(build) });
     // A node that refuses to start reports that in the rejection, and not in the cluster's log.
     let startupLog: string | null = '';
@@ -150,9 +154,9 @@ export class MixedCluster {
     return ended;
   }
 
-  async restart(id: number, build: Build): Promise<void> {
+  async restart(id: number, build: Build, flags: readonly string[] = []): Promise<void> {
     expect((await this.kill(id, 'SIGTERM')).code).toBe(0);
-    await this.start(id, build);
+    await this.start(id, build, flags);
     await this.waitUntilHealthy();
   }
 
