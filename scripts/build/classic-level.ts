@@ -1,6 +1,8 @@
 /**
- * Builds classic-level with classic-level.patch into dist/classic-level (ADR 53). It calls the
- * compiler directly, because node-gyp needs Python and make, and downloads headers.
+ * Builds classic-level with classic-level.patch into dist/classic-level. It calls the compiler
+ * directly, because node-gyp needs Python and make, and downloads headers.
+ *
+ * @see docs/internals/storage.md#the-patched-leveldb
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT } from '../../scripts/lib/paths.js';
+import { listFiles, ROOT, repositoryPath } from '../../scripts/lib/paths.js';
 import { PAGES, read } from './pages.js';
 
 /** Derives anchors from headings the way GitHub does. */
@@ -28,4 +28,19 @@ it('every relative link points to an existing file and heading', () => {
       .map(([, link]) => `${page}: ${link}`),
   );
   expect(broken).toEqual([]);
+});
+
+it('every page and heading that the code cites exists', () => {
+  const files = ['commands', 'proto', 'scripts', 'src']
+    .flatMap((dir) => listFiles(join(ROOT, dir)))
+    .map(repositoryPath);
+  const citations = files.flatMap((file) =>
+    [...read(file).matchAll(/\b(?:docs\/[\w/-]+|CONTRIBUTING)\.md(?:#[\w-]+)?/g)].map(([link]) => ({
+      file,
+      link,
+    })),
+  );
+  expect(citations).not.toEqual([]);
+  // Code cites a page by its path from the root, as the README does.
+  expect(citations.filter(({ link }) => !resolves('README.md', link))).toEqual([]);
 });
