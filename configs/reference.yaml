@@ -125,9 +125,9 @@ shards: auto
 # an integer from 1 to 7 · --replicas · RKV_REPLICAS
 replicas: 3
 
-# Let leaders serve reads without a quorum round trip, which assumes bounded clock drift.
+# Let leaders serve reads without a quorum round trip. A machine that is frozen together with its clocks can then serve stale reads.
 # one of on, off · dynamic · --leader-leases · RKV_LEADER_LEASES
-leaderLeases: on
+leaderLeases: off
 
 # Election timeout, a multiple of 50 ms, randomized up to twice this value. Use at least ten round trips between nodes, and the same value on all of them.
 # a duration from 250ms to 60000ms · --election-ms · RKV_ELECTION_MS
@@ -188,6 +188,10 @@ httpAllowedHosts: null
 # Require a login. If the cluster has no users, create `admin` with the password in this file.
 # a path · --admin-password-file · RKV_ADMIN_PASSWORD_FILE
 adminPasswordFile: null
+
+# The secret that nodes without TLS prove to each other. A cluster with users and several nodes needs the same file on each.
+# a path · --peer-secret-file · RKV_PEER_SECRET_FILE
+peerSecretFile: null
 
 # At startup, give `admin` all rights and the password in adminPasswordFile.
 # true or false · --reset-admin-password · RKV_RESET_ADMIN_PASSWORD
