@@ -41,7 +41,7 @@ export const ERRORS = {
   NAN_OR_INFINITY: refused(1, 'the result would be NaN or infinite'),
   NO_SUCH_KEY: refused(1, 'the key does not exist'),
   BUSY_KEY: refused(1, 'the key already exists'),
-  BAD_PAYLOAD: refused(1, 'the DUMP payload has an unsupported version or a bad checksum'),
+  BAD_PAYLOAD: refused(1, 'the DUMP payload is truncated or has a bad checksum'),
   BAD_FORMAT: refused(1, 'the DUMP payload is malformed'),
   OUT_OF_RANGE: refused(1, 'an offset or index is out of range'),
   NOT_HLL: refused(1, 'the value is not a HyperLogLog'),

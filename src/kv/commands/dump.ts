@@ -6,7 +6,7 @@
 import { OK } from '../../api/reply.js';
 import { asBuffer } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
-import { decodeValue, encodeValue, RDB_VERSIONS, type RdbValue } from '../encodings/rdb-object.js';
+import { decodeValue, encodeValue, type RdbValue } from '../encodings/rdb-object.js';
 import { RdbReader, wellFormed } from '../encodings/rdb-strings.js';
 import { BAD_FORMAT, CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Key, Txn } from '../handler/txn.js';
@@ -16,8 +16,6 @@ import { resolveExpiry } from './expiry.js';
 import { notifyStored } from './notify.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
 
-/** The RDB version of Redis 8.8. */
-const MAX_READ_VERSION = 14;
 const CHECKSUM_BYTES = 8;
 const FOOTER_BYTES = 2 + CHECKSUM_BYTES;
 const CHECKSUMMED_BYTES_PER_STEP = 2;
@@ -46,13 +44,15 @@ export function toPayload(txn: Txn, chunks: Args, version: number): Buffer {
   return payload;
 }
 
-/** Verifies the version and the checksum, and returns a reader of what precedes them. */
+/**
+ * Verifies the checksum, and returns a reader of what precedes the footer. Any version is accepted: a new
+ * encoding gets a new type number, so the version only tells Redis's numbers from Valkey's.
+ */
 export function openPayload(txn: Txn, bytes: Uint8Array): { reader: RdbReader; version: number } {
   const payload = asBuffer(bytes);
   const { length } = payload;
   if (length < FOOTER_BYTES) throw BAD_PAYLOAD;
   const version = payload.readUInt16LE(length - FOOTER_BYTES);
-  if (version > MAX_READ_VERSION && version !== RDB_VERSIONS['valkey-9']) throw BAD_PAYLOAD;
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const checksum = payload.readBigUInt64LE(length - CHECKSUM_BYTES);
   // As in Redis 8.8, zero means that the writer computed no checksum.

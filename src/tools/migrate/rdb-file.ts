@@ -50,6 +50,9 @@ const END_MARKER_BYTES = 40;
 /** An object type of Redis 8.8, which rkv can only skip. */
 const ARRAY = 28;
 
+/** The opcode of Redis 8.10 that lists the field names which compact hashes share. It precedes all keys. */
+const HASH_TEMPLATE = 242;
+
 /** Opcodes. In Valkey, the first one instead describes an unfinished slot migration. */
 const KEY_METADATA = 243;
 const SLOT_INFO = 244;
@@ -73,6 +76,9 @@ const INDEX_FIELD = 'rkv-index';
 const AOF_FIELDS = ['aof-preamble\xc0\x01', 'aof-base\xc0\x01'];
 /** Redis writes that field first, after a few other short ones. */
 const AOF_FIELD_WITHIN_BYTES = 512;
+
+const WITHOUT_RDB_HINT =
+  'stop the writes to the server, and read its keys with commands: rkv import --from URL --allow-changes';
 
 /** Returns null unless the file starts like an RDB file. */
 export function rdbVersion(file: ByteSource): number | null {
@@ -176,6 +182,7 @@ function readValue(rdbType: number, version: number, reader: RdbReader): RdbValu
   throw new RkvError(
     'USAGE',
     `type or opcode ${rdbType} of RDB version ${version} is not supported`,
+    { hint: WITHOUT_RDB_HINT },
   );
 }
 
@@ -197,6 +204,10 @@ function skipMetadata(
   reader: RdbReader,
   { onOmitted }: ReadOptions,
 ): boolean {
+  if (opcode === HASH_TEMPLATE && !isValkeyVersion(version))
+    throw new RkvError('USAGE', "rkv cannot read Redis's compact hashes from an RDB file", {
+      hint: WITHOUT_RDB_HINT,
+    });
   if (opcode === FREQUENCY) reader.byte();
   else if (opcode === IDLE) reader.uint64();
   else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);

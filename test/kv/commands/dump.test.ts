@@ -196,7 +196,14 @@ describe('dumps', () => {
       }),
       { numRuns: 4000 },
     );
-    expect(restoreValue(withFooter(Buffer.of(0, 0), 15))).toBe('BAD_PAYLOAD');
+  });
+
+  it.for([15, 16, 81])('of RDB version %i are judged by their type', (version) => {
+    const restore = (hex: string) =>
+      new MemoryKeyspace().run('restore', 'k', 0, withFooter(Buffer.from(hex, 'hex'), version));
+    expect(restore('0003616263')).toBe('OK');
+    expect(restore('040101660176')).toBe('OK');
+    expect(restore('1f0101660176')).toBe('-ERR Bad data format');
   });
 
   it('of Redis 8.8 and Valkey 9 are read', () => {

@@ -168,6 +168,7 @@ it('skips metadata, empty collections and extra databases', async () => {
 
 it.each([
   ['type or opcode 99 of RDB version 14 is not supported', fileOf('630161')],
+  ['compact hashes', fileOf('f200010166', 'REDIS0015')],
   ['partial data of an unfinished slot migration', fileOf('f30161', 'VALKEY080')],
   ['file is damaged or truncated: invalid data near byte 10', fileOf('ff00')],
 ])('reports "%s"', (message, bytes) => expect(load(bytes)).rejects.toThrow(message));
