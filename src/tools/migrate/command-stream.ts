@@ -28,6 +28,8 @@ const COMMAND_OVERHEAD_BYTES = 64;
 const MAX_PARSED_BYTES = 2 ** 30 - 1;
 
 const WITHOUT_EFFECT = /^(ping|replconf|s?publish|script|select|multi|exec|pfdebug)$/;
+/** These change only the IDMP state of a stream. */
+const PRODUCER_CHANGE = /^(xcfgset|xidmprecord)$/;
 const SLOT_MIGRATION = /^(cluster|trimslots|sflush)$/;
 /**
  * What RediSearch and valkey-search replicate when an index or something attached to it changes.
@@ -114,6 +116,30 @@ function withoutTrimLimit(command: Command): Command {
     else if (!/^(NOMKSTREAM|KEEPREF|DELREF|ACKED)$/.test(token)) break;
   }
   return command;
+}
+
+/**
+ * Removes IDMP or IDMPAUTO from an XADD, since rkv does not remember what producers have sent.
+ *
+ * @returns No command if Redis has found the message to be a duplicate. It replicates that too, but
+ *   with the `*` that it otherwise replaces by the new entry's ID. Null without such an option.
+ */
+function withoutProducer(command: Command): Command[] | null {
+  const { args } = command;
+  let kept: Uint8Array[] | null = null;
+  let i = 1;
+  for (; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'IDMP' || token === 'IDMPAUTO') {
+      const length = token === 'IDMP' ? 3 : 2;
+      kept = [...args.slice(0, i), ...args.slice(i + length)];
+      i += length - 1;
+    } else if (token === 'LIMIT') i++;
+    else if (token === 'MAXLEN' || token === 'MINID') i += /^[=~]$/.test(`${args[i + 1]}`) ? 2 : 1;
+    else if (!/^(NOMKSTREAM|KEEPREF|DELREF|ACKED)$/.test(token)) break;
+  }
+  if (kept === null) return null;
+  return `${args[i]}` === '*' ? [] : [{ ...command, args: kept }];
 }
 
 /** Redis replicates every delivery and claim as an XCLAIM of one entry, with all options. */
@@ -337,6 +363,11 @@ export class CommandStream {
   /** @param normalized - The source's command, for error messages. */
   #adapt(command: Command, normalized: Command): Command[] {
     const { name, database } = command;
+    const plain = name === 'xadd' ? withoutProducer(command) : null;
+    if (plain !== null || PRODUCER_CHANGE.test(name)) {
+      this.#omitted.push(OMISSIONS.producers);
+      return (plain ?? []).flatMap((each) => this.#adapt(each, normalized));
+    }
     if (findSpec(name) === undefined) this.#reject(normalized, 'rkv does not support this command');
     if (name.startsWith('eval')) this.#reject(normalized, 'scripts must replicate their effects');
     if (database > MAX_USER_DATABASE)

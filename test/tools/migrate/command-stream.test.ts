@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { MAX_REQUEST_BYTES } from '../../../src/api/limits.js';
 import { type Change, CommandStream } from '../../../src/tools/migrate/command-stream.js';
+import { OMISSIONS } from '../../../src/tools/migrate/omissions.js';
 import { RecopyNeeded } from '../../../src/tools/migrate/replication.js';
 import { SkippedKeys } from '../../../src/tools/migrate/skipped-keys.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
@@ -244,3 +245,19 @@ it.each(['FT._DROPINDEXIFX i DD', 'FT.DROP i'])(
     expect(toText(open({ sourceDatabase: 3 })(encode(command)))).toBe('');
   },
 );
+
+// The commands are as Redis 8.8 propagates them.
+it.for([
+  ['XADD s IDMP p i 7-0 f v', '0 xadd s 7-0 f v'],
+  ['XADD s IDMP p i * f v', ''],
+  [
+    'XADD s NOMKSTREAM IDMPAUTO p MAXLEN = 2 LIMIT 3 7-0 IDMP v',
+    '0 xadd s NOMKSTREAM MAXLEN = 2 7-0 IDMP v',
+  ],
+  ['XADD s MAXLEN 9 ACKED IDMP p * 7-0 f v', '0 xadd s MAXLEN 9 ACKED 7-0 f v'],
+  ['XCFGSET s IDMP-DURATION 50', ''],
+])('drops and reports the IDMP state of %s', ([script, expected]) => {
+  const changes = open()(encode(script!));
+  expect(toText(changes)).toBe(expected);
+  expect(changes[0]!.omitted).toContain(OMISSIONS.producers);
+});
