@@ -66,7 +66,8 @@ function parseObject(text: string): Record<string, unknown> {
   try {
     json = JSON.parse(text);
   } catch (error) {
-    throw invalid(`invalid JSON: ${(error as Error).message}`, 'is the file cut off at this line?');
+    const isUnfinished = text.startsWith('{') && !text.endsWith('}');
+    throw invalid(`invalid JSON: ${(error as Error).message}`, isUnfinished ? 'is the file cut off at this line?' : undefined);
   }
   if (typeof json !== 'object' || json === null) throw invalid('expected one JSON object per line');
   return json as Record<string, unknown>;
