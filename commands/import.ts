@@ -77,12 +77,14 @@ export default class Import extends ImportCommand<typeof Import> {
   async #import(client: Client, source: RecordReader | RedisOptions) {
     const { importRecords } = await import('../src/tools/migrate/import.js');
     const { prepareIndexes } = await import('../src/tools/migrate/indexes.js');
+    const { withContext } = await import('../src/tools/migrate/records.js');
     const { afterLibraries } = await import('../src/tools/migrate/libraries.js');
     const libraries: Buffer[] = [];
+    const now = (): number => client.clusterTime();
     const { read, indexes } =
       typeof source === 'function'
         ? { read: source, indexes: await this.#check(source, libraries) }
-        : await this.#readServer(source, libraries);
+        : await this.#readServer(source, libraries, now);
     const createIndexes = await prepareIndexes(client, indexes, this.#omit);
     const options = this.#readOptions({
       onUnsupported: (error) => {
@@ -96,15 +98,18 @@ export default class Import extends ImportCommand<typeof Import> {
       importRecords(client, afterLibraries(client, libraries, read(options), this.#omit), {
         database: this.flags.database,
         onUnsupported: options.onUnsupported,
-        now: () => client.clusterTime(),
+        now,
         report,
       }),
     );
     // After the keys, so that no index answers from a part of them.
-    return { ...totals, indexes: await createIndexes() };
+    const copied = await createIndexes().catch((error) => {
+      throw withContext(`after importing ${count(totals.keys, 'key')}`, error);
+    });
+    return { ...totals, indexes: copied };
   }
 
-  async #readServer(server: RedisOptions, libraries: Buffer[]) {
+  async #readServer(server: RedisOptions, libraries: Buffer[], now: () => number) {
     const { findMasters, readRedis } = await import('../src/tools/migrate/redis-source.js');
     const { copyServer } = await import('../src/tools/migrate/server-copy.js');
     const { readSourceIndexes } = await import('../src/tools/migrate/source-indexes.js');
@@ -117,7 +122,7 @@ export default class Import extends ImportCommand<typeof Import> {
     let read: RecordReader = (options) => readRedis({ ...options, ...server });
     if (!this.flags['allow-changes']) {
       read = await withTransferProgress('reading', (report) =>
-        copyServer({ ...this.#readOptions({}), ...server, report }),
+        copyServer({ ...this.#readOptions({}), ...server, now, report }),
       );
       await this.#check(read, libraries);
     }
@@ -128,13 +133,13 @@ export default class Import extends ImportCommand<typeof Import> {
   async #check(read: RecordReader, libraries: Buffer[]): Promise<Definitions['indexes']> {
     const { checkRecords } = await import('../src/tools/migrate/import.js');
     const { indexOmission } = await import('../src/tools/migrate/source-indexes.js');
-    const { database: target, 'file-database': selected = 0 } = this.flags;
+    const { database: target, 'file-database': selected } = this.flags;
     const indexes: Definitions['indexes'] = [];
     let firstDatabase: number | undefined;
     const options = this.#readOptions({
       onLibrary: (code) => libraries.push(code),
       onIndex: (index) => {
-        if (selected !== 0) return;
+        if ((selected ?? 0) !== 0) return;
         if ((target ?? 0) === 0) indexes.push(index);
         else this.#omit(indexOmission(index, 'rkv indexes only database 0'));
       },
@@ -154,6 +159,8 @@ export default class Import extends ImportCommand<typeof Import> {
         report,
       }),
     );
+    if (selected !== undefined && firstDatabase === undefined)
+      this.usageError(`the file has no keys in database ${selected}`, 'check --file-database');
     return indexes;
   }
 

@@ -224,6 +224,9 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await rkv(['import', '-', '--database', '0'], { input: lines })).toMatchObject(
       failed(2, 'would merge the databases 0 and 1'),
     );
+    expect(await rkv(['import', file, '--file-database', '7'])).toMatchObject(
+      failed(2, 'no keys in'),
+    );
     expect(await target.keys('*')).toEqual(['live']);
     await waitFor('the key to expire', () => Date.now() > expiresAt + 100);
     const advice = /--file-database \d+/.exec(refusal.stderr)![0].split(' ');

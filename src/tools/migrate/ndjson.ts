@@ -67,7 +67,10 @@ function parseObject(text: string): Record<string, unknown> {
     json = JSON.parse(text);
   } catch (error) {
     const isUnfinished = text.startsWith('{') && !text.endsWith('}');
-    throw invalid(`invalid JSON: ${(error as Error).message}`, isUnfinished ? 'is the file cut off at this line?' : undefined);
+    throw invalid(
+      `invalid JSON: ${(error as Error).message}`,
+      isUnfinished ? 'is the file cut off at this line?' : undefined,
+    );
   }
   if (typeof json !== 'object' || json === null) throw invalid('expected one JSON object per line');
   return json as Record<string, unknown>;

@@ -17,6 +17,7 @@ const ENTRY_BYTES = 16;
 /** KEYS delays the writes to its prefix, and returns all names in one reply. */
 const MAX_LISTED_KEYS = 100_000;
 /** DBSIZE includes expired keys until their shard deletes them, which it does ten times a second. */
+const PURGE_DELAY_MS = 1000;
 const COUNT_ATTEMPTS = 5;
 const COUNT_RETRY_MS = 200;
 
@@ -42,17 +43,18 @@ export interface CheckedKeys {
 
 /** The keys and revisions that one scan has seen, in any order, in constant memory. */
 class ScanDigest {
-  count = 0;
+  #lastingCount = 0;
   #lasting = 0n;
   #expiring: SeekableFile | null = null;
 
   add(database: number, keys: readonly ScannedKey[]): void {
-    this.count += keys.length;
     for (const { key, revision, expiresAt } of keys) {
       const version = Buffer.concat([Buffer.from(`${database} ${revision} `), key]);
       const entry = hash('sha1', version, 'buffer').subarray(0, ENTRY_BYTES);
-      if (expiresAt === null) this.#lasting ^= entry.readBigUInt64LE(8);
-      else {
+      if (expiresAt === null) {
+        this.#lasting ^= entry.readBigUInt64LE(8);
+        this.#lastingCount++;
+      } else {
         entry.writeDoubleLE(expiresAt);
         this.#expiring ??= SeekableFile.temporary();
         this.#expiring.append(entry);
@@ -60,13 +62,16 @@ class ScanDigest {
     }
   }
 
-  /** Combines the hashes of the keys that are still alive at `now`. */
-  async sum(now: number): Promise<bigint> {
-    let sum = this.#lasting;
+  /** Counts the keys that are still alive at `now`, and combines their hashes. */
+  async aliveAt(now: number): Promise<{ count: number; sum: bigint }> {
+    const alive = { count: this.#lastingCount, sum: this.#lasting };
     for await (const block of this.#expiring?.blocks() ?? [])
-      for (let at = 0; at < block.length; at += ENTRY_BYTES)
-        if (block.readDoubleLE(at) > now) sum ^= block.readBigUInt64LE(at + 8);
-    return sum;
+      for (let at = 0; at < block.length; at += ENTRY_BYTES) {
+        if (block.readDoubleLE(at) <= now) continue;
+        alive.count++;
+        alive.sum ^= block.readBigUInt64LE(at + 8);
+      }
+    return alive;
   }
 
   close(): void {
@@ -117,7 +122,7 @@ export class RevisionCheck {
     for (const database of this.#keys.databases)
       for await (const keys of this.#keys.scan(database)) this.#second.add(database, keys);
     const now = await this.#keys.now();
-    return (await this.#first.sum(now)) !== (await this.#second.sum(now));
+    return (await this.#first.aliveAt(now)).sum !== (await this.#second.aliveAt(now)).sum;
   }
 
   close(): void {
@@ -127,10 +132,10 @@ export class RevisionCheck {
 
   /** Finds a key that both scans would miss, because it keeps moving to names that they have passed. */
   async #mayHaveUnseenKeys(): Promise<boolean> {
-    const seen = this.#first.count;
-    const isCountable = this.#keys.prefix === '' || seen <= MAX_LISTED_KEYS;
     for (let attempt = 0; attempt < COUNT_ATTEMPTS; attempt++) {
       if (attempt > 0) await setTimeout(COUNT_RETRY_MS);
+      const { count: seen } = await this.#first.aliveAt((await this.#keys.now()) - PURGE_DELAY_MS);
+      const isCountable = this.#keys.prefix === '' || seen <= MAX_LISTED_KEYS;
       const count = isCountable ? await countAtOnce(this.#keys) : null;
       if (count === null) return !(await this.#keys.isIdle());
       if (count <= seen) return false;

@@ -42,6 +42,8 @@ const RECORDS_PER_YIELD = 100;
 type CopyOptions = RedisOptions &
   Pick<ReadOptions, 'hasTargetDatabase' | 'onUnsupported' | 'onOmitted'> & {
     readonly report: (totals: Totals) => void;
+    /** Returns the target's time in Unix milliseconds, for a source that does not tell its own. */
+    readonly now: () => number;
   };
 
 type SpoolEntry =
@@ -60,7 +62,7 @@ class RecordSpool {
   }
 
   /** The options for the reader whose records are added. */
-  get readOptions(): RedisOptions & ReadOptions {
+  get readOptions(): CopyOptions & ReadOptions {
     return {
       ...this.#options,
       onLibrary: (code) => this.#append({ libraryBase64: code.toString('base64') }),
@@ -144,7 +146,7 @@ async function readRkv(connection: RedisConnection, spool: RecordSpool): Promise
       call<[Buffer, Buffer]>('TIME').then(
         ([seconds, micros]) => 1000 * Number(seconds) + Number(micros) / 1000,
         // The user may lack the right.
-        () => Date.now(),
+        readOptions.now,
       ),
     // INFO describes only one node.
     isIdle: () => false,

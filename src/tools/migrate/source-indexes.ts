@@ -67,9 +67,12 @@ class IndexReader {
   }
 
   async #readDatabase(connection: RedisConnection, database: number): Promise<void> {
-    const names = await connection.call<Buffer[]>('FT._LIST').catch((error: RkvError) => {
+    const names = await connection.call<Buffer[]>('FT._LIST').catch(async (error: RkvError) => {
       if (error.code === 'UNREACHABLE') throw error;
-      if (error.code !== 'UNKNOWN_COMMAND') {
+      if (error.code === 'UNKNOWN_COMMAND') return [];
+      // Redis 8 always has the search module, so a refusal matters only if there are indexes.
+      const modules = await unlessRefused(connection.info('modules'));
+      if (modules?.search_number_of_indexes !== '0') {
         this.result.isListed = false;
         this.#omit(OMISSIONS.unlistedIndexes);
       }

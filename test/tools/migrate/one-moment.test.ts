@@ -91,6 +91,7 @@ describe('the check by revisions', () => {
     ['the deletion of an expiring key', true, without('later')],
     ['a longer life', true, [...without('brief'), key('brief', 2, 2000)]],
     ['a key that both scans miss', true, FIRST, counting(5)],
+    ['such a key, after two others have expired', true, FIRST, { ...counting(3), now: () => 9000 }],
     ['no count in a busy cluster', true, FIRST, denied],
     ['no count in an idle cluster', false, FIRST, { ...denied, isIdle: () => true }],
   ])('takes %s for a change: %s', async (_, expected, second, overrides = {}) => {

@@ -44,6 +44,13 @@ it.each([
   ['no module', {}, ALL, 0, []],
   ['no index', { 'FT._LIST': toResp([]) }, ALL, 0, []],
   ['an index', LISTED, ALL, 1, [OMISSIONS.hiddenIndexOptions]],
+  [
+    'a refused, empty list',
+    { 'FT._LIST': DENIED, INFO: bulk('search_number_of_indexes:0') },
+    ALL,
+    0,
+    [],
+  ],
   ['a refused list', { 'FT._LIST': DENIED }, ALL, 0, [OMISSIONS.unlistedIndexes]],
   ['a refused FT.INFO', { ...LISTED, 'FT.INFO': DENIED }, ALL, 0, ['NOPERM']],
   ['synonyms', { ...LISTED, 'FT.SYNDUMP': toResp(['car', ['1']]) }, ALL, 0, ['synonyms']],
