@@ -119,7 +119,7 @@ export default class Import extends ImportCommand<typeof Import> {
     };
     const { definitions, omitted } = await readSourceIndexes(await findMasters(server), databases);
     for (const omission of omitted) this.#omit(omission);
-    let read: RecordReader = (options) => readRedis({ ...options, ...server });
+    let read: RecordReader = (options) => readRedis({ ...options, ...server, now });
     if (!this.flags['allow-changes']) {
       read = await withTransferProgress('reading', (report) =>
         copyServer({ ...this.#readOptions({}), ...server, now, report }),

@@ -196,7 +196,11 @@ const ASSUMED_COLLECTION_BYTES = CHUNK_BYTES / 32;
 /** A string up to this length is read without asking for its length first. */
 const SHORT_STRING_BYTES = 4096;
 
-type RedisSourceOptions = RedisOptions & ReadOptions;
+type RedisSourceOptions = RedisOptions &
+  ReadOptions & {
+    /** Returns the target's time in Unix milliseconds, to which the relative expiry times of Redis 6.2 are added. */
+    readonly now: () => number;
+  };
 
 type ClusterNode = [host: Buffer | null, port: number];
 type SlotRange = [first: number, last: number, master: ClusterNode, ...replicas: ClusterNode[]];
@@ -447,7 +451,10 @@ export async function* scanRedis(call: Call): AsyncGenerator<Buffer[]> {
   } while (cursor !== '0');
 }
 
-async function* readDatabase(source: RedisDatabase, { onUnsupported, onOmitted }: ReadOptions) {
+async function* readDatabase(
+  source: RedisDatabase,
+  { onUnsupported, onOmitted, now }: RedisSourceOptions,
+) {
   const { call, database, hasExpireTime } = source;
   const isStorable = (info: KeyInfo): boolean => {
     const reason = unsupportedReason(info);
@@ -457,7 +464,7 @@ async function* readDatabase(source: RedisDatabase, { onUnsupported, onOmitted }
     return false;
   };
   for await (const names of scanRedis(call)) {
-    const keys = await Promise.all(names.map((name) => inspectKey(call, name, hasExpireTime)));
+    const keys = await Promise.all(names.map((name) => inspectKey(call, name, hasExpireTime, now)));
     yield* readKeys(
       { ...source, onOmitted },
       keys.filter((info) => info !== null).filter(isStorable),
