@@ -71,7 +71,7 @@ export interface MemoryPlan {
 
 /** The memory that is available to the process, in bytes. */
 export interface HostMemory {
-  /** The result of `process.constrainedMemory()`, which is undefined, 0 or huge without a limit. */
+  /** The limit of the process's control groups. Undefined, 0 or huge without a limit. */
   readonly containerBytes?: number | undefined;
   readonly machineBytes: number;
 }

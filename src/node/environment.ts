@@ -46,7 +46,7 @@ import type { IndexLimits } from '../storage/store/index/types.js';
 import type { NodeState } from '../storage/store/node-state.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';
 import type { Log } from '../storage/wal/log.js';
-import { readCpuQuota } from './health/cpu-quota.js';
+import { readCpuQuota, readMemoryLimit } from './cgroups.js';
 import { checkPortsAvailable } from './startup/listen-ports.js';
 
 /** Hooks that let the simulator observe or wrap a node's components. */
@@ -129,7 +129,10 @@ export interface Environment {
 }
 
 /** Read once, so that all components and the metrics see the same plan. */
-const hostMemory = { containerBytes: process.constrainedMemory(), machineBytes: totalmem() };
+const hostMemory = {
+  containerBytes: readMemoryLimit() ?? process.constrainedMemory(),
+  machineBytes: totalmem(),
+};
 
 /** The size of libuv's thread pool. */
 const poolThreads = Number(process.env.UV_THREADPOOL_SIZE) || 4;

@@ -15,6 +15,7 @@
  * @see docs/internals/storage.md#low-disk-space
  */
 import { randomFill } from 'node:crypto';
+import type { StatsFs } from 'node:fs';
 import fs from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -315,8 +316,10 @@ const fillRandom = promisify(randomFill);
 
 export const nodeDiskSpaceFs: DiskSpaceFs = {
   async freeBytes(dir) {
-    const { bavail, bsize } = await fs.statfs(dir);
-    return bavail * bsize;
+    // Blocks are counted in units of `frsize`, which only recent versions of Node.js report. `bsize` is
+    // usually the same, but 256 times as much on Docker Desktop's bind mounts.
+    const stats: StatsFs & { frsize?: number } = await fs.statfs(dir);
+    return stats.bavail * (stats.frsize || stats.bsize);
   },
   async fileSize(file) {
     try {

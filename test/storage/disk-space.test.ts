@@ -3,7 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { deflateSync } from 'node:zlib';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import {
   BALLAST_NAME,
   type DiskSpaceFs,
@@ -221,4 +221,14 @@ test('on a real disk', async () => {
   await nodeDiskSpaceFs.remove(file);
   await nodeDiskSpaceFs.remove(file);
   expect(await nodeDiskSpaceFs.fileSize(file)).toBe(0);
+});
+
+test.each([
+  [{ bsize: 1 << 20, frsize: 4096 }, 4096],
+  [{ bsize: 512 }, 512],
+])('counts the free blocks of %j in units of %d bytes', async (sizes, blockBytes) => {
+  const stats = { ...(await fs.statfs(os.tmpdir())), frsize: undefined, bavail: 10, ...sizes };
+  const statfs = vi.spyOn(fs, 'statfs').mockResolvedValue(stats);
+  onTestFinished(() => statfs.mockRestore());
+  expect(await nodeDiskSpaceFs.freeBytes('dir')).toBe(10 * blockBytes);
 });

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
-import { readCpuQuota } from '../../../src/node/health/cpu-quota.js';
+import { readCpuQuota, readMemoryLimit } from '../../src/node/cgroups.js';
 
+const MIB = 2 ** 20;
 const V2_MOUNT = '46 36 0:42 / /cg rw shared:9 - cgroup2 cgroup2 rw';
 const v1Mounts = (root: string): string =>
   [
@@ -13,11 +14,14 @@ const v1Quota = (dir: string, quotaUs: number) => ({
   [`${dir}/cpu.cfs_period_us`]: '20000\n',
 });
 
-function quota(groups: string, mounts: string, files: Record<string, string>): number | null {
+function reader(groups: string, mounts: string, files: Record<string, string>) {
   const all = new Map(Object.entries(files));
   all.set('/proc/self/cgroup', `${groups}\n`).set('/proc/self/mountinfo', `${mounts}\n`);
-  return readCpuQuota((path) => all.get(path) ?? '');
+  return (path: string): string => all.get(path) ?? '';
 }
+
+const quota = (...args: Parameters<typeof reader>) => readCpuQuota(reader(...args));
+const memory = (...args: Parameters<typeof reader>) => readMemoryLimit(reader(...args));
 
 it('takes the lowest quota among a version 2 group and its ancestors', () => {
   const files = {
@@ -41,6 +45,30 @@ it('finds the group of a container that mounts only its own subtree', () => {
   expect(quota('1:cpu:/other', mounts, v1Quota('/cpu', 10_000))).toBeNull();
 });
 
-it('finds no quota without control groups', () => {
+it('takes the lowest memory limit among a version 2 group and its ancestors', () => {
+  const files = {
+    '/cg/slice/memory.max': `${512 * MIB}\n`,
+    '/cg/slice/rkv/memory.max': 'max\n',
+    '/cg/slice/throttled/memory.high': `${400 * MIB}\n`,
+    '/cg/free/memory.max': 'max\n',
+  };
+  const groups = ['/slice/rkv', '/slice/throttled', '/free'];
+  const limits = groups.map((group) => memory(`0::${group}`, V2_MOUNT, files));
+  expect(limits).toEqual([512 * MIB, 400 * MIB, Infinity]);
+});
+
+it('ignores a soft memory limit of version 1, but not the limit of a hidden ancestor', () => {
+  const mounts = `38 30 0:34 /docker/a /mem rw - cgroup cgroup rw,memory\n${V2_MOUNT}`;
+  const limit = (inheritedMib: number) =>
+    memory('4:memory:/docker/a\n0::/', mounts, {
+      '/mem/memory.limit_in_bytes': `${2048 * MIB}\n`,
+      '/mem/memory.soft_limit_in_bytes': `${256 * MIB}\n`,
+      '/mem/memory.stat': `cache 0\nhierarchical_memory_limit ${inheritedMib * MIB}\n`,
+    });
+  expect([limit(2048), limit(512)]).toEqual([2048 * MIB, 512 * MIB]);
+});
+
+it('finds no limits without control groups', () => {
+  expect(readMemoryLimit(() => '')).toBeNull();
   expect(readCpuQuota(() => '')).toBeNull();
 });
