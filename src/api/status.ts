@@ -185,6 +185,7 @@ export interface NodeStatus {
 export const FINDING_SEVERITY = {
   'quorum-lost': 'critical',
   'no-leader': 'critical',
+  'time-unknown': 'critical',
   'replica-halted': 'critical',
   'store-damaged': 'critical',
   'disk-full': 'critical',

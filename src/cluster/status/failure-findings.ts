@@ -29,6 +29,7 @@ const CERTIFICATE_NOTICE_MS = 14 * 24 * 3_600_000;
 
 export const failureFindings = (observed: Observations): Finding[] => [
   ...leaderlessGroups(observed),
+  ...unknownTime(observed),
   ...unhealthyReplicas(observed),
   ...indexProblems(observed),
   ...observed.status.nodes.flatMap((node) =>
@@ -82,6 +83,18 @@ function leaderlessGroups(observed: Observations): Finding[] {
         'An election takes a few seconds. If this lasts, resolve the findings about disks, replicas and links.',
     }),
   ];
+}
+
+function unknownTime(observed: Observations): Finding[] {
+  const waiting = observed.status.nodes.filter(
+    (node) => conditionsOf(node, observed).missingClocks,
+  );
+  return aboutNodes(waiting, {
+    kind: 'time-unknown',
+    summary: `${subject(waiting, 'waits', 'wait')} for more clocks, because fewer than half of the voting nodes cannot tell how long the cluster was down.`,
+    remedy:
+      'Start at least half of the voting nodes. Only if the others are gone for good, stop all nodes and run `rkv recover plan DIR... --out FILE`.',
+  });
 }
 
 function unhealthyReplicas(observed: Observations): Finding[] {

@@ -100,6 +100,8 @@ export interface NodeLoadReport {
 export interface NodeConditions {
   /** The nodes from which no heartbeats arrive. */
   readonly silentPeers: readonly number[];
+  /** See `ClusterClock.missingClocks`. */
+  readonly missingClocks: number;
   readonly isDiskStalled: boolean;
   readonly meanSyncMs: number;
   /** Requests that admission control refuses. */
@@ -400,12 +402,13 @@ export function clusterStatus(
   const { restore } = metadata;
   const isRestoring = restore !== undefined && isUnfinished(restore);
   const isClosed = isRestoring && restore.backupId !== IMPORT_BACKUP_ID;
+  const lacksTime = [...reports.values()].some(({ conditions }) => conditions?.missingClocks);
   return {
     cluster: {
       name: metadata.clusterName,
       id: clusterId,
       version: metadata.clusterVersion,
-      health: isClosed ? 'unavailable' : clusterHealth([meta, ...shards], nodes),
+      health: isClosed || lacksTime ? 'unavailable' : clusterHealth([meta, ...shards], nodes),
       ...(isRestoring ? { restoring: restore.backupId } : {}),
       nextNode: nextFreeNodeId(metadata) ?? metadata.nextNode,
       lastBackupAt: metadata.lastBackupAt ?? 0,

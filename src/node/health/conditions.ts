@@ -35,6 +35,7 @@ export function createConditionMeter(
       silentPeers: allNodes(cluster).filter(
         (id) => id !== node && !raftStore.heartbeats.isAlive(id),
       ),
+      missingClocks: raftStore.clusterClock.missingClocks,
       isDiskStalled: raftStore.health.diskStalled,
       meanSyncMs: syncMs / Math.max(1, syncs),
       shedPerSecond,

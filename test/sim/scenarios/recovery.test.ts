@@ -89,6 +89,11 @@ it('three of seven nodes that have every quorum wait for more clocks, until they
   await expect(s.awaitReply(s.send(command('get', 'key0'), s.node(1)))).rejects.toThrow(
     'start at least half of the voting nodes',
   );
+  const status = await s.administer((admin) => admin.status(5_000));
+  expect(status.cluster.health).toBe('unavailable');
+  expect(status.findings).toContainEqual(
+    expect.objectContaining({ kind: 'time-unknown', nodes: ALL }),
+  );
   const { shards } = await recover(s, ALL);
   expect(shards.map(({ fate }) => fate)).toEqual(['whole']);
   await expectFilled(s, 'old');
