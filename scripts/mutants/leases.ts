@@ -57,6 +57,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       { file: 'test/raft/read-index.test.ts', test: 'until the round for a lease is confirmed' },
+      { file: 'test/sim/scenarios/leases.test.ts', test: 'a later round that confirms a lost one' },
     ],
   },
   {
@@ -66,6 +67,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       { file: 'test/raft/read-index.test.ts', test: 'by a membership change after a lease' },
+      { file: 'test/sim/scenarios/leases.test.ts', test: 'promises when it is added' },
     ],
   },
   mutant('its round asks for no promise', 'does not vote', {

@@ -47,7 +47,7 @@ export class ClusterClock {
   #jumpedAt: MonoMs | null = null;
   #proposedWallOffsetMs: number | null = null;
   #trusted = false;
-  /** When this node first heard a quorum in which no node knew the time. */
+  /** Since when this node has heard half of the clocks, from nodes none of which knows the time. */
   #coldStartAt: MonoMs | null = null;
   #missingClocks = 0;
 
@@ -177,9 +177,12 @@ export class ClusterClock {
    *   would end as soon as the other three nodes added the hour.
    */
   #knowsDowntime(offsets: number[], votingNodes: number, now: MonoMs): boolean {
-    this.#coldStartAt ??= now;
     this.#missingClocks = Math.max(0, half(votingNodes) - offsets.length);
-    if (this.#missingClocks > 0) return false;
+    if (this.#missingClocks > 0) {
+      this.#coldStartAt = null;
+      return false;
+    }
+    this.#coldStartAt ??= now;
     if (offsets.length >= votingNodes || now - this.#coldStartAt >= COLD_START_WAIT_MS) return true;
     // One node of two has no second opinion. Its peer may well be running, and about to connect.
     const stepMs =

@@ -1,6 +1,7 @@
 /**
  * Invalidates the script cache or the function cache of every node. If a node does not confirm, the
- * invalidation waits until that node's lease on its copy has expired.
+ * invalidation waits until that node's lease on its copy has expired. It waits with
+ * `leaderLeases off` too, because the silent node may still have leases on.
  *
  * The wait is skipped if every silent node has been disconnected from every confirming node, and from
  * this one, for longer than a lease. A lease begins with a linearizable read of the shard that stores

@@ -185,7 +185,7 @@ export interface Watched {
 }
 
 /**
- * Reads rely on the leader's lease, and READONLY can allow stale ones. Neither applies while keys are
+ * Reads may use a leader lease, if leases are on, and READONLY can allow stale ones. Neither applies while keys are
  * watched: EXEC validates the latest revisions, so the reads it depends on need a quorum too. So do those
  * of a tracking client, since a stale read could return a value whose invalidation has already been sent.
  *

@@ -171,8 +171,10 @@ describe('a minority of wrong clocks', () => {
   });
 
   it('does not hide an outage by starting just before the others', async () => {
-    const scenario = await stopFive([-HOUR_MS]);
-    for (const id of [1, 2, 3]) scenario.node(id).start();
+    const scenario = await stopFive([0, 0, -HOUR_MS]);
+    for (const id of [1, 2]) scenario.node(id).start();
+    await scenario.advance(5_000);
+    scenario.node(3).start();
     await scenario.advance(1_500);
     await scenario.start(4, 5);
     await expectTrueTime(scenario, [1, 2, 3, 4, 5]);

@@ -162,6 +162,39 @@ describe('a voter', () => {
     await expectNoStaleRead(scenario);
   });
 
+  it('promises for a later round that confirms a lost one, although leases are off by then', async () => {
+    const scenario = await openWithOneVoter();
+    const { liveOptions } = scenario.node(1).running!.grpc!.admin.settings;
+    const lose = vi.spyOn(scenario.node(2).running!.raftStore!, 'onMessages').mockReturnValue();
+    const lost = leaseRead(scenario, 1);
+    await scenario.advance(10);
+    liveOptions.apply(new Map([['leaderLeases', 'off']]));
+    lose.mockRestore();
+    await scenario.awaitReply(leaseRead(scenario, 1));
+    expect(await scenario.awaitReply(lost)).toBe('one');
+    liveOptions.apply(new Map());
+    cutOff(scenario, 2);
+    await replaceLeader(scenario);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('promises when it is added by a leader that may hold a lease', async () => {
+    const scenario = await open();
+    await scenario.addNode();
+    await scenario.advance(2000);
+    await scenario.makeLeader(1);
+    expect(await acquireLease(scenario)).toBe(true);
+    const received = vi.spyOn(scenario.node(4).running!.raftStore!, 'onMessages');
+    requestJob(scenario.cluster, { kind: 'move', args: { shard: 1, from: 3, to: 4 } });
+    await scenario.advance(3000);
+    const marks = received.mock.calls
+      .flatMap(([, all]) => all)
+      .flatMap(({ group, message }) =>
+        group === SHARD && message.kind === 'append' ? message.noPromise : [],
+      );
+    expect(marks).toContain(false);
+  });
+
   it('promises when an append brings the round', async () => {
     const scenario = await openWithOneVoter();
     const store = scenario.node(2).running!.raftStore!;
