@@ -236,8 +236,8 @@ export async function exportKeys(client: Client, options: ExportOptions): Promis
   };
   // The checks are part of the records, so that they all precede the end of the file.
   async function* records(): AsyncGenerator<KeyRecord> {
-    if (await isPartlyRestored(client, database)) selection.onIncomplete();
     const confirmComplete = await checkCompleteKeys(client, warn);
+    if (await isPartlyRestored(client, database)) selection.onIncomplete();
     for await (const record of readCluster(client, selection, options)) {
       yield record;
       if (!record.more) totals.keys++;
