@@ -146,7 +146,6 @@ function openStore(dir: string, options: Options): Promise<OrderedStore> {
   return openLevelStore(join(dir, 'db'), {
     blockCacheBytes: reserved.blockCache,
     tableIndexBytes,
-    allowStock: options.allowStockLeveldb,
     writeBufferBytes: options.levelWriteBufferBytes,
     readSlots: Math.max(poolThreads - WRITE_THREADS, MIN_READ_SLOTS),
   });

@@ -1,5 +1,5 @@
 /**
- * The empty file `COMPRESSED`, which keeps the stock LevelDB out of a store that the patched one has
+ * The empty file `COMPRESSED`, which marks a store that the patched LevelDB may have
  * compressed. The stock binary skips a damaged compressed block, and returns the values that it replaced.
  *
  * @see docs/internals/storage.md#the-patched-leveldb
@@ -8,8 +8,6 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { syncDirectory } from '../../common/atomic-file.js';
-import { RkvError } from '../../common/errors.js';
-import type { LevelBinary } from './level-binary.js';
 
 const MARKER = 'COMPRESSED';
 
@@ -29,16 +27,4 @@ export async function tryMarkCompressed(dir: string): Promise<void> {
   } catch {
     // Opening the store reports a directory that is unusable.
   }
-}
-
-/** @throws {RkvError} `USAGE`, which causes neither a restart nor a rebuild, if `dir` has the marker. */
-export function refuseCompressedStore(dir: string, { loadError }: LevelBinary): void {
-  if (!isMarkedCompressed(dir)) return;
-  throw new RkvError(
-    'USAGE',
-    `the store in ${dir} is compressed and needs the patched LevelDB, which did not load (${loadError}). ` +
-      'Use the container image, or build rkv for this system with `npm run build -- --require-patch`. ' +
-      'To open it with the stock LevelDB, which can return overwritten values from a damaged table, ' +
-      'set RKV_ALLOW_STOCK_LEVELDB=true',
-  );
 }

@@ -10,11 +10,7 @@ import { requestCollection } from '../../memory/gc.js';
 import { nodeDiskSpaceFs } from '../disk-space.js';
 import { isDiskFull } from '../wal/log.js';
 import { createReadSlots, type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
-import {
-  isMarkedCompressed,
-  refuseCompressedStore,
-  tryMarkCompressed,
-} from './compression-marker.js';
+import { isMarkedCompressed, tryMarkCompressed } from './compression-marker.js';
 import { limitInfoLog } from './info-log.js';
 import { withIteratorSnapshots } from './iterator-snapshots.js';
 import { type LevelBinary, levelBinary } from './level-binary.js';
@@ -47,8 +43,6 @@ export interface LevelStoreOptions {
    */
   readonly tableIndexBytes: number;
   readonly binary: LevelBinary;
-  /** Lets the stock binary open a compressed store. */
-  readonly allowStock: boolean;
   /** Returns the free space on a directory's disk, which limits the SSTable size. */
   readonly freeBytes: (dir: string) => Promise<number>;
 }
@@ -57,7 +51,6 @@ const DEFAULTS: Omit<LevelStoreOptions, 'binary'> = {
   blockCacheBytes: 32 * 1024 * 1024,
   writeBufferBytes: 8 * 1024 * 1024,
   readSlots: 2,
-  allowStock: false,
   tableIndexBytes: 64 * 1024 * 1024,
   // Assume unlimited space if the directory does not exist yet.
   freeBytes: (dir) => nodeDiskSpaceFs.freeBytes(dir).catch(() => Number.POSITIVE_INFINITY),
@@ -109,7 +102,7 @@ const MAX_KEY = Buffer.alloc(8, 0xff);
 /**
  * Opens or creates the database in `dir`.
  *
- * @throws `StoreOpenFailed`, or `USAGE` if the store is compressed and the binary is the stock one.
+ * @throws `StoreOpenFailed`.
  */
 export async function openLevelStore(
   dir: string,
@@ -119,7 +112,6 @@ export async function openLevelStore(
   const { isPatched } = config.binary;
   // Opening a store already writes and compacts tables.
   if (isPatched) await tryMarkCompressed(dir);
-  else if (!config.allowStock) refuseCompressedStore(dir, config.binary);
   const db = await openDatabase(dir, config)
     .catch((error: unknown) => {
       // LevelDB locks before writing, so a disk-full error implies that no other process has it

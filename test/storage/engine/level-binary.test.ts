@@ -98,10 +98,9 @@ it('falls back to the stock binary if the patched one does not load', async () =
 });
 
 describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
-  it('compresses tables, which the stock binary reads only if allowed', async () => {
+  it('compresses tables, which the stock binary can read', async () => {
     const compressed = await stat(await writeTable('new'));
-    await expect(reopen({ binary: STOCK })).rejects.toMatchObject({ code: 'USAGE' });
-    await reopen({ binary: STOCK, allowStock: true });
+    await reopen({ binary: STOCK });
     expect(store.tables).toMatchObject({ isPatched: false, isCompressed: true });
     await expectScan(store);
     expect((await stat(await writeTable('new'))).size).toBeGreaterThan(4 * compressed.size);
@@ -125,7 +124,7 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     const table = await writeTable('new');
     await expectScan(store);
     expect(await readFile('/proc/self/maps', 'utf8')).not.toContain(table);
-    await reopen({ binary: STOCK, allowStock: true });
+    await reopen({ binary: STOCK });
     await expectScan(store);
     expect(await readFile('/proc/self/maps', 'utf8')).toContain(table);
   });
@@ -152,7 +151,7 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
       return listTables();
     };
     for (let i = 0; i < 5; i++) expect(await tablesAfterReads()).toHaveLength(2);
-    await reopen({ binary: STOCK, allowStock: true });
+    await reopen({ binary: STOCK });
     await expect.poll(tablesAfterReads).toHaveLength(1);
   });
 
