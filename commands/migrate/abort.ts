@@ -28,7 +28,9 @@ export default class MigrateAbort extends ImportCommand<typeof MigrateAbort> {
     const { abortImport, findIntactMasters, unpause } = await import(
       '../../src/tools/migrate/cutover.js'
     );
-    const { liftEarlierFence } = await import('../../src/tools/migrate/source-fence.js');
+    const { describeEarlierFence, liftEarlierFence } = await import(
+      '../../src/tools/migrate/source-fence.js'
+    );
     const source = from === undefined ? null : await this.redisOptions(from);
     const { masters, ...result } = await this.withClient(async (client) => ({
       masters: source && (await findIntactMasters(client, source)),
@@ -43,6 +45,9 @@ export default class MigrateAbort extends ImportCommand<typeof MigrateAbort> {
           'the import is aborted, but Redis may still refuse or hold writes',
           { hint: 'run this again, as a Redis user that may run CONFIG and CLIENT UNPAUSE' },
         );
+      // Another rkv cluster may have taken over from this Redis.
+      const fence = await describeEarlierFence(masters);
+      if (fence !== null) this.warn(fence);
     }
     const { alreadyAborted, remainingSpool: spool } = result;
     await this.print(

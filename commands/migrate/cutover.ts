@@ -156,7 +156,7 @@ export default class MigrateCutover extends ImportCommand<typeof MigrateCutover>
     const unsaved = servers.filter(({ isSaved }) => !isSaved);
     if (unsaved.length > 0)
       this.warn(
-        `a restart makes Redis at ${unsaved.map(({ host, port }) => `${host}:${port}`).join(', ')} accept writes again, because it could not rewrite its configuration file`,
+        `a restart makes Redis at ${unsaved.map(({ host, port }) => `${host}:${port}`).join(', ')} accept writes again, because the fence could not be saved to a configuration file`,
       );
   }
 

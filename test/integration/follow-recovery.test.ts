@@ -118,7 +118,7 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
       expect(await rkv.target.get('n').catch(String)).toMatch(
         when === 'before' ? /^100$/ : /copied its keys/,
       );
-      expect(await rkv.cluster.rkv('export')).toMatchObject(failed(5, 'keys'));
+      expect(await rkv.cluster.rkv('export')).toMatchObject(failed(5, 'only part of the keys'));
       await rescue(from, 2100);
     });
   }

@@ -5,7 +5,11 @@ import { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { freePort } from '../../scripts/lib/free-port.js';
 import { findMasters, parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
-import { liftEarlierFence, SourceFence } from '../../src/tools/migrate/source-fence.js';
+import {
+  describeEarlierFence,
+  liftEarlierFence,
+  SourceFence,
+} from '../../src/tools/migrate/source-fence.js';
 import { hasServer, REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
 import { useSandbox, waitFor } from './support.js';
 
@@ -134,11 +138,23 @@ describe.skipIf(!REDIS_SERVER)('a fence', () => {
       return connect(port);
     };
     const original = await settings(connect(port));
-    const [server] = await (await raise(`redis://127.0.0.1:${port}`)).keep();
+    const url = `redis://127.0.0.1:${port}`;
+    const [server] = await (await raise(url)).keep();
     expect(server).toMatchObject({ port, isSaved: true });
     await expect((await restart()).incr('n')).rejects.toThrow(REFUSED);
+    expect(await describeEarlierFence(await findMasters(sourceOf(url)))).toContain(
+      server!.undo.join('; '),
+    );
     await execa('sh', ['-c', server!.undo.join('\n')]);
     expect(await settings(await restart())).toEqual(original);
+  });
+
+  it('of a finished cutover outlasts the abort or failed cutover of another cluster', async () => {
+    const { redis, url } = await start();
+    await (await raise(url)).keep();
+    await lift(url);
+    await (await raise(url)).lift();
+    await expect(redis.incr('n')).rejects.toThrow(REFUSED);
   });
 
   it('holds after a failover', async () => {

@@ -32,7 +32,7 @@ import {
 import { CommandStream } from './command-stream.js';
 import { readIndexes, setIndex } from './indexes.js';
 import { readLibraries } from './libraries.js';
-import { copyNotifications } from './notifications.js';
+import { enableNotifications, omittedNotifications, readNotifications } from './notifications.js';
 import { isLostData, OMISSIONS } from './omissions.js';
 import {
   findMasters,
@@ -252,13 +252,14 @@ function checkCopy(checkpoint: Checkpoint | null, options: CutoverOptions): void
   if (!options.skipsUnsupported) refuseOmissions(checkpoint);
 }
 
-/** @param lacking - The result of `copyNotifications`. */
-function caveatsAfterCutover(checkpoint: Checkpoint | null, lacking: string | null): Caveats {
+/** @param notifications - The result of `readNotifications`, which the cutover has enabled in rkv. */
+function caveatsAfterCutover(
+  checkpoint: Checkpoint | null,
+  notifications: readonly string[] | null,
+): Caveats {
   const caveats = caveatsOf(checkpoint);
-  if (lacking === null) return caveats;
-  const omitted = caveats.omitted.filter((each) => each !== OMISSIONS.notifications);
-  if (lacking !== '') omitted.push(`the classes '${lacking}' of notify-keyspace-events`);
-  return { ...caveats, omitted };
+  const others = caveats.omitted.filter((each) => each !== OMISSIONS.notifications);
+  return { ...caveats, omitted: [...others, ...omittedNotifications(notifications)] };
 }
 
 async function drainAndFinish(client: Client, options: CutoverOptions): Promise<CutoverResult> {
@@ -343,6 +344,7 @@ async function drainAndFinish(client: Client, options: CutoverOptions): Promise<
     let checkpoint = await (isShared ? awaitQuietDatabase(sample) : awaitQuietServer(sample));
     checkDatabases(checkpoint, source.database, targetDatabase);
     checkCopy(checkpoint, options);
+    const notifications = await readNotifications(masters);
     if (fence !== null) {
       await fence.raise();
       // A write may have come between the last sample and the fence.
@@ -350,11 +352,12 @@ async function drainAndFinish(client: Client, options: CutoverOptions): Promise<
       checkpoint = await awaitDrained(sample);
       checkCopy(checkpoint, options);
     }
-    const caveats = caveatsAfterCutover(checkpoint, await copyNotifications(client, masters));
     if ((await latestImport(client))?.id !== id)
       throw new RkvError('TIMEOUT', 'the import has only just copied the keys');
     if (pausedUntil !== null && pausedUntil - Date.now() < PAUSE_RESERVE_MS)
       throw new RkvError('TIMEOUT', 'the pause is about to end', { hint: 'use a longer --pause' });
+    await enableNotifications(client, notifications ?? []);
+    const caveats = caveatsAfterCutover(checkpoint, notifications);
     return { id, checkpoint, caveats, masters, sample, startedAt, pausedUntil };
   };
   const stillBlocked = (thrown: unknown): unknown => {
@@ -377,7 +380,7 @@ async function drainAndFinish(client: Client, options: CutoverOptions): Promise<
     if (await isOpen()) throw overtaken;
     const isLifted = (await fence?.lift()) ?? true;
     if (fence?.mayBeRaised && (await isOpen())) {
-      await fence.raise();
+      await fence.keep();
       throw overtaken;
     }
     throw (await unpause(paused.values())) && isLifted ? error : stillBlocked(error);
@@ -430,10 +433,8 @@ const withShortTimeout = (source: RedisOptions): RedisOptions => ({
 });
 
 /** For a repeated cutover. It raises no fence, since the operator may have gone back to Redis. */
-async function confirmFence(client: Client, url: RedisOptions): Promise<FencedServer[]> {
-  const source = await reachableSource(client, withShortTimeout(url));
-  // The operator may have shut the source down.
-  const fenced = await keepEarlierFence(await findMasters(source).catch(() => []));
+async function confirmFence(masters: readonly RedisMaster[]): Promise<FencedServer[]> {
+  const fenced = await keepEarlierFence(masters);
   if (fenced !== null) return fenced;
   throw new RkvError('CONFLICT', 'an earlier command cut over, but Redis still accepts writes', {
     hint: 'list what rkv lacks with rkv migrate verify, and shut Redis down; or accept this with --no-fence',
@@ -454,7 +455,10 @@ export async function fenceLostSource(
     const source = await reachableSource(client, withShortTimeout(url));
     const fence = new SourceFence(source, mode);
     await fence.prepare(await findMasters(source));
-    await fence.raise();
+    await fence.raise().catch(async (error) => {
+      await fence.lift();
+      throw error;
+    });
     return await fence.keep();
   } catch (error) {
     if (error instanceof RkvError) return [];
@@ -483,12 +487,19 @@ export async function cutOver(client: Client, options: CutoverOptions): Promise<
     return drainAndFinish(client, { ...options, source });
   }
   await finishImport(client, id);
+  const source = await reachableSource(client, withShortTimeout(options.source));
+  // The operator may have shut the source down.
+  const masters = await findMasters(source).catch((error: RkvError) =>
+    error.code === 'UNREACHABLE' ? [] : Promise.reject(error),
+  );
   return {
     waitedMs: 0,
     pausedUntil: null,
-    fenced: options.fence === 'off' ? [] : await confirmFence(client, options.source),
+    fenced: options.fence === 'off' ? [] : await confirmFence(masters),
     alreadyCutOver: true,
     // Only a cutover without the source records problems, and it cannot copy the notifications.
-    ...caveatsAfterCutover(checkpoint, checkpoint?.problems ? null : ''),
+    ...(checkpoint?.problems
+      ? caveatsOf(checkpoint)
+      : caveatsAfterCutover(checkpoint, await readNotifications(masters).catch(() => []))),
   };
 }

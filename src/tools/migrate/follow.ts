@@ -81,7 +81,7 @@ import {
 import { RecopyNeeded, ReplicationLink } from './replication.js';
 import { SeekableFile } from './seekable-file.js';
 import { SkippedKeys } from './skipped-keys.js';
-import { findEarlierFence } from './source-fence.js';
+import { describeEarlierFence } from './source-fence.js';
 import { readSourceIndexes } from './source-indexes.js';
 import { checkHeadroom } from './source-memory.js';
 import {
@@ -487,11 +487,8 @@ export class Follower {
         { hint: 'use rkv import to keep them, or drop them with: rkv exec FLUSHALL' },
       );
     await this.#refuseAfterCutover();
-    const undo = (await Promise.all((await this.#findMasters()).map(findEarlierFence))).flat();
-    if (undo.length > 0)
-      this.#options.warn(
-        `Redis refuses writes since an earlier cutover; to undo that, run: ${undo.join('; ')}`,
-      );
+    const fence = await describeEarlierFence(await this.#findMasters());
+    if (fence !== null) this.#options.warn(fence);
     await this.#session.open();
   }
 

@@ -2,12 +2,13 @@
 import { formatEventFlags, parseEventFlags } from '../../api/keyspace-events.js';
 import type { Client } from '../../client/client.js';
 import type { RkvError } from '../../common/errors.js';
+import { OMISSIONS } from './omissions.js';
 import { type RedisMaster, withRedis } from './redis-source.js';
 
 const SETTING = 'notifyKeyspaceEvents';
 
 /** Returns the letters that any master has set, or null if a master refuses to tell. */
-async function readLetters(masters: readonly RedisMaster[]): Promise<string[] | null> {
+export async function readNotifications(masters: readonly RedisMaster[]): Promise<string[] | null> {
   const reads = masters.map((master) =>
     withRedis(master, ({ call }) => call<Buffer[]>('CONFIG', 'GET', 'notify-keyspace-events')),
   );
@@ -17,23 +18,23 @@ async function readLetters(masters: readonly RedisMaster[]): Promise<string[] | 
   );
 }
 
-/**
- * Enables the source's notifications in rkv, in addition to those that rkv already sends.
- *
- * @returns The letters of the event classes that rkv lacks, or null if the source's cannot be read.
- */
-export async function copyNotifications(
+/** Enables these notifications in rkv, in addition to those that it already sends. */
+export async function enableNotifications(
   client: Client,
-  masters: readonly RedisMaster[],
-): Promise<string | null> {
-  const letters = await readLetters(masters);
-  if (letters === null) return null;
+  letters: readonly string[],
+): Promise<void> {
   const wanted = letters.reduce((flags, letter) => flags | (parseEventFlags(letter) ?? 0), 0);
-  if (wanted !== 0) {
-    const own = (await client.admin.settings()).settings
-      .filter(({ name }) => name === SETTING)
-      .reduce((flags, { value }) => flags | (parseEventFlags(String(value ?? '')) ?? 0), 0);
-    await client.admin.changeSettings({ [SETTING]: formatEventFlags(own | wanted) });
-  }
-  return letters.filter((letter) => parseEventFlags(letter) === null).join('');
+  if (wanted === 0) return;
+  const own = (await client.admin.settings()).settings
+    .filter(({ name }) => name === SETTING)
+    .reduce((flags, { value }) => flags | (parseEventFlags(String(value ?? '')) ?? 0), 0);
+  await client.admin.changeSettings({ [SETTING]: formatEventFlags(own | wanted) });
+}
+
+/** Lists what `enableNotifications` leaves out of a result of `readNotifications`. */
+export function omittedNotifications(letters: readonly string[] | null): string[] {
+  if (letters === null)
+    return [`${OMISSIONS.notifications}, if it is set (CONFIG GET was refused)`];
+  const unknown = letters.filter((letter) => parseEventFlags(letter) === null).join('');
+  return unknown === '' ? [] : [`the classes '${unknown}' of notify-keyspace-events`];
 }

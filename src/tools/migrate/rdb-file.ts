@@ -78,7 +78,7 @@ const AOF_FIELDS = ['aof-preamble\xc0\x01', 'aof-base\xc0\x01'];
 const AOF_FIELD_WITHIN_BYTES = 512;
 
 const WITHOUT_RDB_HINT =
-  'stop the writes to the server, and read its keys with commands: rkv import --from URL --allow-changes';
+  'stop the writes to the server, and read its keys with commands: rkv import --from URL';
 
 /** Returns null unless the file starts like an RDB file. */
 export function rdbVersion(file: ByteSource): number | null {

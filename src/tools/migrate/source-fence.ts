@@ -2,7 +2,8 @@
  * Makes Redis refuse writes after a cutover, by asking it for more replicas than it can have.
  *
  * The fence is added to the value of `min-replicas-to-write`, so 1 becomes 758000001. Each server thus
- * records its own original value, and any later command can lift the fence of one that has died.
+ * records its own original value, and any later command can lift the fence of one that has died. Once rkv
+ * is open, the fence becomes final, and only the operator lifts it.
  *
  * @see docs/internals/cutover.md
  */
@@ -25,6 +26,8 @@ const MAX_ORIGINAL = 1_000_000;
 const FENCE = 758 * MAX_ORIGINAL;
 /** Redis ignores `MIN_REPLICAS` while `MAX_LAG` is 0. This fence records that the lag was raised too. */
 const FENCE_AND_LAG = FENCE + MAX_ORIGINAL;
+/** Added to either fence to make it final. */
+const FINAL = 2 * MAX_ORIGINAL;
 const DEFAULT_LAG_SECONDS = 10;
 
 /** `force` fences what it can, even where that is not safe. `off` leaves Redis's configuration alone. */
@@ -54,8 +57,12 @@ interface Server {
 type Change = readonly [name: string, value: number];
 
 const addressOf = ({ host, port }: RedisOptions): string => `${host}:${port}`;
-const hasFence = ({ minReplicas }: Settings): boolean =>
-  minReplicas >= FENCE && minReplicas < FENCE_AND_LAG + MAX_ORIGINAL;
+const hasPendingFence = ({ minReplicas }: Settings): boolean =>
+  minReplicas >= FENCE && minReplicas < FENCE + FINAL;
+const hasFinalFence = ({ minReplicas }: Settings): boolean =>
+  minReplicas >= FENCE + FINAL && minReplicas < FENCE + 2 * FINAL;
+const hasFence = (settings: Settings): boolean =>
+  hasPendingFence(settings) || hasFinalFence(settings);
 const hasOperatorsFence = (settings: Settings): boolean =>
   settings.minReplicas >= MAX_ORIGINAL && !hasFence(settings);
 const refusesWrites = ({ minReplicas, maxLag }: Settings): boolean =>
@@ -73,12 +80,16 @@ function changesToRaise(settings: Settings): Change[] {
   ];
 }
 
-/** Gives the same result for the settings before and after `changesToRaise`. */
+const changesToFinalize = (settings: Settings): Change[] =>
+  hasPendingFence(settings) ? [[MIN_REPLICAS, settings.minReplicas + FINAL]] : [];
+
+/** Gives the same result for the settings before and after the other changes. */
 function changesToLift(settings: Settings): Change[] {
   if (hasOperatorsFence(settings)) return [];
   const { minReplicas, maxLag } = settings;
   const original: Change = [MIN_REPLICAS, minReplicas % MAX_ORIGINAL];
-  return maxLag === 0 || minReplicas >= FENCE_AND_LAG ? [[MAX_LAG, 0], original] : [original];
+  const pending = hasFinalFence(settings) ? minReplicas - FINAL : minReplicas;
+  return maxLag === 0 || pending >= FENCE_AND_LAG ? [[MAX_LAG, 0], original] : [original];
 }
 
 async function readSettings({ call }: RedisConnection): Promise<Settings> {
@@ -177,9 +188,16 @@ function cannotFence(error: RkvError): RkvError {
   });
 }
 
-/** Saves the fence to the configuration file of a server, if it has one. */
-async function save({ options, settings }: Server): Promise<FencedServer> {
-  const isSaved = await withRedis(options, ({ call }) => call('CONFIG', 'REWRITE')).then(
+/** Makes a server's fence final, and saves it to the configuration file if there is one. */
+async function save(server: Server): Promise<FencedServer> {
+  const { options, settings } = server;
+  const saving = async (): Promise<void> => {
+    // A concurrent cutover that failed may have lifted the fence.
+    await change(server, changesToRaise);
+    await change(server, changesToFinalize);
+    await withRedis(options, ({ call }) => call('CONFIG', 'REWRITE'));
+  };
+  const isSaved = await saving().then(
     () => true,
     () => false,
   );
@@ -204,7 +222,7 @@ function undoCommands(server: RedisOptions, settings: Settings, isSaved: boolean
 
 async function liftAll(servers: Iterable<Server>): Promise<boolean> {
   const lifts = Array.from(servers, (server) =>
-    change(server, (settings) => (hasFence(settings) ? changesToLift(settings) : [])),
+    change(server, (settings) => (hasPendingFence(settings) ? changesToLift(settings) : [])),
   );
   return (await Promise.allSettled(lifts)).every(({ status }) => status === 'fulfilled');
 }
@@ -231,7 +249,7 @@ export class SourceFence {
   async prepare(masters: readonly RedisMaster[]): Promise<void> {
     const { servers, masterErrors, replicaErrors } = await findServers(masters);
     // An earlier command may have died with its fence in place.
-    for (const server of servers) if (hasFence(server.settings)) this.#remember(server);
+    for (const server of servers) if (hasPendingFence(server.settings)) this.#remember(server);
     if (masterErrors[0]) throw cannotFence(masterErrors[0]);
     const objections = new Set(replicaErrors);
     if (this.#source.sentinel) objections.add(SENTINEL_OBJECTION);
@@ -278,17 +296,9 @@ export class SourceFence {
     return this.#fenced.size > 0;
   }
 
-  /**
-   * Makes the fence last, once rkv is open. It is raised again, since a concurrent cutover that failed
-   * may have lifted it. A server that the operator has already shut down counts as not saved.
-   */
+  /** Makes the fence last, once rkv is open. A server that is already shut down counts as not saved. */
   keep(): Promise<FencedServer[]> {
-    return Promise.all(
-      this.#servers.map(async (server) => {
-        await change(server, changesToRaise).catch(() => undefined);
-        return save(server);
-      }),
-    );
+    return Promise.all(this.#servers.map(save));
   }
 
   #remember(server: Server): void {
@@ -307,17 +317,27 @@ export async function keepEarlierFence(
   return Promise.all(servers.filter(isRaised).map(save));
 }
 
-/** Returns the commands that lift the fence of an earlier cutover from a master, if it has one. */
-export const findEarlierFence = (master: RedisMaster): Promise<string[]> =>
-  withRedis(master, readSettings).then(
-    (settings) => (hasFence(settings) ? undoCommands(master, settings, false) : []),
-    () => [],
+/** Says how to lift the fence of an earlier cutover. Returns null unless a master is known to have one. */
+export async function describeEarlierFence(
+  masters: readonly RedisMaster[],
+): Promise<string | null> {
+  const checks = masters.map((master) =>
+    withRedis(master, readSettings).then(hasFence, () => false),
   );
+  if (!(await Promise.all(checks)).includes(true)) return null;
+  const undo: string[] = [];
+  for (const { options, settings } of (await findServers(masters)).servers) {
+    if (!hasFence(settings)) continue;
+    const { config_file: file } = await withRedis(options, (server) => server.info('server'));
+    undo.push(...undoCommands(options, settings, Boolean(file)));
+  }
+  return `Redis refuses writes since an earlier cutover; to undo that, run: ${undo.join('; ')}`;
+}
 
-/** Lifts the fence that an earlier command may have raised. Returns false if some of it may remain. */
+/** Lifts the fence of an unfinished cutover. Returns false if some of it may remain. */
 export async function liftEarlierFence(masters: readonly RedisMaster[]): Promise<boolean> {
   const { servers, masterErrors } = await findServers(masters);
-  const isLifted = await liftAll(servers.filter(({ settings }) => hasFence(settings)));
+  const isLifted = await liftAll(servers.filter(({ settings }) => hasPendingFence(settings)));
   // A master that forbids CONFIG has never been fenced.
   return isLifted && masterErrors.every(({ code }) => code !== 'UNREACHABLE');
 }
