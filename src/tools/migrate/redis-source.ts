@@ -336,8 +336,9 @@ export async function readSourceLibraries(
   { call }: RedisConnection,
   options: Pick<ReadOptions, 'onLibrary' | 'onUnsupported'>,
 ) {
-  // FUNCTION may be unknown or denied, which matters only if there are libraries.
-  if (!/^number_of_libraries:[1-9]/m.test(String(await call('INFO', 'memory')))) return;
+  // FUNCTION may be unknown or denied, which matters only if there are libraries. rkv does not count them.
+  if (!/^(number_of_libraries:[1-9]|rkv_memory_limit:)/m.test(String(await call('INFO', 'memory'))))
+    return;
   const libraries = await call<Buffer[][]>('FUNCTION', 'LIST', 'WITHCODE').catch((error) => {
     options.onUnsupported(withContext('function libraries', error) as RkvError);
     return [];

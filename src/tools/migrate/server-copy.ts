@@ -28,6 +28,7 @@ import {
   type RedisMaster,
   type RedisOptions,
   readRedis,
+  readSourceLibraries,
   withRedis,
 } from './redis-source.js';
 import { downloadSnapshot } from './replication.js';
@@ -153,15 +154,7 @@ async function readRkv(connection: RedisConnection, spool: RecordSpool): Promise
   };
   const check = new RevisionCheck(keys);
   try {
-    const libraries = await call<Buffer[][]>('FUNCTION', 'LIST', 'WITHCODE').catch(
-      (error: RkvError) => {
-        if (error.code !== 'NOT_ALLOWED') throw error;
-        readOptions.onOmitted?.('any function libraries (FUNCTION LIST was refused)');
-        return [];
-      },
-    );
-    // The code is the last field.
-    for (const fields of libraries) readOptions.onLibrary(fields.at(-1) as Buffer);
+    await readSourceLibraries(connection, readOptions);
     for (const database of keys.databases)
       for await (const page of keys.scan(database)) {
         check.add(database, page);
