@@ -46,7 +46,9 @@ it('upgrades version 14 under load, even if a node gets its peer secret late', a
         await exercise();
       }
       const finding = await waitFor('a finding about the secret', async () =>
-        (await client.admin.status()).findings.find(({ kind }) => kind === 'peers-unauthenticated'),
+        (await client.admin.status()).findings?.find(
+          ({ kind }) => kind === 'peers-unauthenticated',
+        ),
       );
       expect(finding.nodes).toEqual([3]);
       await cluster.waitForVersion(SEARCH_CLUSTER_VERSION);
