@@ -120,9 +120,9 @@ export class Client {
     return this.#dispatcher.routingTable.topology;
   }
 
-  /** @internal The cluster's clock in Unix milliseconds, which this machine's need not agree with. */
+  /** @internal The Unix time in milliseconds by which the cluster expires keys. This machine's may differ. */
   clusterTime(): number {
-    return this.#dispatcher.clusterTime();
+    return this.#dispatcher.unixTime();
   }
 
   /** Returns the ID of the shard that owns a key, or null if the topology is not known yet. */

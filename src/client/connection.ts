@@ -48,6 +48,7 @@ export interface ConnectionOwner extends ChannelSecurity {
   onReady(connection: Connection): void;
   onTopology(connection: Connection, topology: Topology): void;
   onClusterTime(nowMs: number): void;
+  onWallOffset(offsetMs: number): void;
   onResponse(pending: PendingRequest, response: ReplyOrError): void;
   /**
    * The final callback. Requests in `sent` may have reached the node; those in `unsent` did not.
@@ -285,6 +286,10 @@ export class Connection implements ServerFrameHandler {
 
   onClusterTime(nowMs: number): void {
     this.#owner.onClusterTime(nowMs);
+  }
+
+  onWallOffset(offsetMs: number): void {
+    this.#owner.onWallOffset(offsetMs);
   }
 
   close(reason: string): void {

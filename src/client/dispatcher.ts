@@ -75,6 +75,8 @@ export class Dispatcher implements ConnectionOwner {
   readonly #deadlines: DeadlineTimer;
   /** Cluster time minus monotonic time. */
   #clockOffset: number;
+  /** Unix time minus cluster time. */
+  #wallOffsetMs = 0;
   #closed = false;
   #onInitialConnect: ((error: RkvError | null) => void) | null = null;
 
@@ -107,6 +109,11 @@ export class Dispatcher implements ConnectionOwner {
 
   clusterTime(): EpochMs {
     return Math.floor(this.#clockOffset + this.clock.monotonic()) as EpochMs;
+  }
+
+  /** Unlike `clusterTime`, this follows a jump of the cluster's wall clocks. */
+  unixTime(): number {
+    return this.clusterTime() + this.#wallOffsetMs;
   }
 
   /** Resolves when any endpoint responds. Rejects with `UNREACHABLE` if all fail or time out. */
@@ -359,6 +366,10 @@ export class Dispatcher implements ConnectionOwner {
 
   onClusterTime(nowMs: number): void {
     this.#clockOffset = nowMs - this.clock.monotonic();
+  }
+
+  onWallOffset(offsetMs: number): void {
+    this.#wallOffsetMs = offsetMs;
   }
 
   onBroken(

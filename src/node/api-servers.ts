@@ -91,6 +91,7 @@ export async function startApiServers(
     limits: liveOptions.derive(() => grpcServerLimits(liveOptions, clientMemory)),
     metrics: metrics.api.grpc,
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),
+    wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
   });
   closers.push(() => grpc.close());
 

@@ -327,6 +327,14 @@ describe('sessions', () => {
     expect(watermarks).toEqual([1, 1, 3]);
   });
 
+  it("tells the cluster's Unix time after its wall clocks have jumped back", async () => {
+    const DAY_MS = 86_400_000;
+    const node = await fakeNode();
+    node.setNow(100 * DAY_MS, -DAY_MS);
+    const client = await connectTo([node]);
+    expect(Math.round(client.clusterTime() / DAY_MS)).toBe(99);
+  });
+
   it('does not withhold the watermark because of a rejected write', async () => {
     const node = await fakeNode();
     node.setNow(Date.now() + 3_600_000);

@@ -56,6 +56,7 @@ describe('connection pool', () => {
       onReady: () => undefined,
       onTopology: () => undefined,
       onClusterTime: () => undefined,
+      onWallOffset: () => undefined,
       onResponse: () => undefined,
       onBroken(connection, reason) {
         broken.push(reason);

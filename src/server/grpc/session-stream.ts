@@ -363,7 +363,10 @@ export class SessionStream {
     this.#flushScheduled = false;
     if (this.#closed) return;
     if (this.#topology !== null && this.#unsentBytes <= this.#limits.unsentBytes) {
-      this.#write(encodeTopologyFrame(this.#topology, Math.floor(this.#options.now() ?? 0)));
+      const nowMs = Math.floor(this.#options.now() ?? 0);
+      // Until a client has the cluster time, it uses its own clock, which needs no offset.
+      const wallOffsetMs = nowMs === 0 ? 0 : this.#options.wallOffsetMs?.();
+      this.#write(encodeTopologyFrame(this.#topology, nowMs, wallOffsetMs));
       this.#topology = null;
     }
     this.#writeOutbox();

@@ -55,6 +55,8 @@ export interface GrpcServerOptions extends ApiDeps {
   readonly limits: GrpcServerLimits;
   /** Cluster time in Unix milliseconds. Null while unknown; clients then use their own clock. */
   readonly now: () => number | null;
+  /** Unix time minus cluster time, in milliseconds. Default: 0. */
+  readonly wallOffsetMs?: () => number;
 }
 
 export interface GrpcServer {

@@ -126,7 +126,7 @@ export interface FakeNode {
   setHandler(handler: Handler | null): void;
   setTopology(topology: Topology): void;
   /** Sets the cluster time reported to clients. Null means not yet known. */
-  setNow(nowMs: number | null): void;
+  setNow(nowMs: number | null, wallOffsetMs?: number): void;
   setStatus(status: ClusterStatus): void;
   /** Makes probes fail with this error. Null restores success. */
   failProbes(error: RkvError | null): void;
@@ -160,6 +160,7 @@ export async function startFakeNode(
   let status: ClusterStatus | null = null;
   let probeError: RkvError | null = null;
   let now = (): number | null => Date.now();
+  let wallOffsetMs = 0;
 
   const router: Router = {
     execute(request, done) {
@@ -231,6 +232,7 @@ export async function startFakeNode(
     metrics: new ApiMetrics(),
     logger: { ...silentLogger, warn: options.warn ?? (() => undefined) },
     now: () => now(),
+    wallOffsetMs: () => wallOffsetMs,
     limits: { ...DEFAULT_GRPC_LIMITS, ...options.limits },
   });
   topology = oneNodeTopology(server.address);
@@ -249,8 +251,9 @@ export async function startFakeNode(
       topology = next;
       for (const watcher of watchers) watcher(next);
     },
-    setNow(next) {
+    setNow(next, offsetMs = 0) {
       now = () => next;
+      wallOffsetMs = offsetMs;
     },
     setStatus(next) {
       status = next;

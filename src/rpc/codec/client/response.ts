@@ -52,6 +52,7 @@ const RESPONSE = bytesTag(1);
 const TOPOLOGY = bytesTag(2);
 const NOW = varintTag(3);
 const LONG_REQUEST = varintTag(4);
+const WALL_OFFSET = fixed64Tag(5);
 const ID = varintTag(1);
 const REPLY = bytesTag(2);
 const ERROR = bytesTag(3);
@@ -82,9 +83,9 @@ export function encodeResponses(responses: readonly WireResponse[]): Buffer {
 export const encodeLongRequest = (id: number): Buffer => encode(ServerFrame, { longRequest: id });
 
 /** Pass 0 for `nowMs` if the cluster time is not known yet. */
-export function encodeTopologyFrame(topology: Topology, nowMs: number): Buffer {
+export function encodeTopologyFrame(topology: Topology, nowMs: number, wallOffsetMs = 0): Buffer {
   const wire = { ...topology, nodes: [...topology.nodes], shards: [...topology.shards] };
-  return encode(ServerFrame, { topology: wire, nowMs });
+  return encode(ServerFrame, { topology: wire, nowMs, wallOffsetMs });
 }
 
 const decodeTopology = decoder(
@@ -108,6 +109,8 @@ export interface ServerFrameHandler {
   onTopology(topology: Topology): void;
   /** Receives the cluster time, in Unix milliseconds. */
   onClusterTime(nowMs: number): void;
+  /** Receives Unix time minus cluster time, in milliseconds. */
+  onWallOffset?(offsetMs: number): void;
   /** Receives the ID of a request that has become a long command. */
   onLongRequest?(id: number): void;
 }
@@ -141,7 +144,10 @@ export function readServerFrame(bytes: Uint8Array, handler: ServerFrameHandler):
       handler.onResponse(id, result);
     } else if (tag === TOPOLOGY) handler.onTopology(decodeTopology(parse(() => reader.bytes())));
     else if (tag === NOW) handler.onClusterTime(parse(readNumber));
-    else if (tag === LONG_REQUEST) {
+    else if (tag === WALL_OFFSET) {
+      const offsetMs = parse(() => reader.double());
+      handler.onWallOffset?.(offsetMs);
+    } else if (tag === LONG_REQUEST) {
       const id = parse(readNumber);
       handler.onLongRequest?.(id);
     } else parse(() => reader.skipField(tag));
