@@ -2,6 +2,7 @@ import { tmpdir } from 'node:os';
 import { Args, Flags } from '@oclif/core';
 import { DEFAULT_MARK_INTERVAL_MS } from '../../src/api/archive.js';
 import { retryFor } from '../../src/api/retry.js';
+import type { ClusterStatus } from '../../src/api/status.js';
 import { ClientCommand, durationFlag } from '../../src/cli/client-command.js';
 import { runUntilSignal } from '../../src/cli/exit.js';
 import { printJsonToStderr, printToStderr } from '../../src/cli/output.js';
@@ -65,6 +66,21 @@ async function readStatus(admin: AdminClient, timeoutMs: number) {
   return retryFor(Math.min(timeoutMs, STATUS_TIMEOUT_MS), RETRY_MS, mayPass, () =>
     admin.status({ timeoutMs: STATUS_TIMEOUT_MS }),
   );
+}
+
+/**
+ * Returns a function that gives the largest size of the cluster's data so far. A status can fail, or lack
+ * the shards of a node that is down, and neither must cost a full backup.
+ */
+function sizeEstimator(admin: AdminClient, first: ClusterStatus): () => Promise<number> {
+  const sizeOf = ({ shards }: ClusterStatus): number =>
+    shards.reduce((sum, { bytes }) => sum + bytes, 0);
+  let peakBytes = sizeOf(first);
+  return async () => {
+    const bytes = await admin.status({ timeoutMs: STATUS_TIMEOUT_MS }).then(sizeOf, () => 0);
+    peakBytes = Math.max(peakBytes, bytes);
+    return peakBytes;
+  };
 }
 
 export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
@@ -151,13 +167,13 @@ export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
       sseKmsKeyId: flags['sse-kms-key-id'],
     });
     try {
-      const { cluster } = await readStatus(admin, timeoutMs);
+      const status = await readStatus(admin, timeoutMs);
+      const { cluster } = status;
       const archive = await Archive.openFor(destination, {
         clusterId: cluster.id,
         clusterName: cluster.name,
       });
-      const dataBytes = async (): Promise<number> =>
-        (await readStatus(admin, timeoutMs)).shards.reduce((sum, { bytes }) => sum + bytes, 0);
+      const dataBytes = sizeEstimator(admin, status);
       const archiver = new Archiver({
         admin,
         archive,

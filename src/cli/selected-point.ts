@@ -73,8 +73,9 @@ export class SelectedPoint {
     if (target.kind === 'time')
       return new SelectedPoint(archive, point, afterOtherHistory(listing.chains, point));
     const warnings = warnOfOpenStretch(listing);
-    if (choice !== undefined) return new SelectedPoint(archive, point, warnings);
-    requireChoice(doubtsBeforeReplay(listing, point));
+    const doubts = doubtsBeforeReplay(listing, point);
+    if (choice !== undefined) return new SelectedPoint(archive, point, [...doubts, ...warnings]);
+    requireChoice(doubts);
     return new SelectedPoint(archive, point, warnings, peakKeysOf(listing, point));
   }
 

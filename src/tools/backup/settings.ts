@@ -96,7 +96,7 @@ export class SettingRestore {
       if (!isDryRun) await retry(timeoutMs, () => this.#admin.changeSettings({ [name]: value }));
       return undefined;
     } catch (thrown) {
-      if (thrown instanceof RkvError && ['USAGE', 'CONFLICT'].includes(thrown.code))
+      if (thrown instanceof RkvError && ['USAGE', 'CONFLICT', 'NOT_ALLOWED'].includes(thrown.code))
         return thrown.message;
       throw thrown;
     }

@@ -27,6 +27,7 @@ it.each<[string, ChainSpec[], string]>([
     message: expect.stringContaining(advice),
   });
   const chosen = await SelectedPoint.find(archive, { kind: 'latest' });
+  expect(chosen.warnings).toEqual([expect.stringContaining(advice)]);
   expect(chosen.description).toContain(`c${chains.length}p`);
 });
 

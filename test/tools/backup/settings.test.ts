@@ -35,6 +35,13 @@ it('applies what does not depend on machines, despite a failover and a refusal',
   });
 });
 
+it('reports a setting that the user may not change, instead of ending the restore', async () => {
+  const { settings, changeSettings } = open();
+  changeSettings.mockRejectedValue(new RkvError('NOT_ALLOWED', 'denied'));
+  await settings.restore({ settings: { values: [EVENTS] } });
+  expect(settings.report?.failed).toEqual([{ ...EVENTS, reason: 'denied' }]);
+});
+
 it.each([
   [{ isWanted: false }, BACKUP, { skipped: [EVENTS, UNKNOWN] }],
   [{ isDryRun: true }, BACKUP, { restored: [EVENTS, UNKNOWN] }],
