@@ -64,6 +64,8 @@ export interface StartRestoreRequest {
   readonly replaces?: number;
   /** Makes an import refuse reads, until its start is repeated without this. */
   readonly isCopying?: boolean;
+  /** The backup has users, so the start fails if the cluster could not create its first one. */
+  readonly hasUsers?: boolean;
   /** All revisions in the restored cluster will be higher. */
   readonly revision: number;
   /** From the manifest. */

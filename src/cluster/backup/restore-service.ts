@@ -39,6 +39,7 @@ import { BUCKETS } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';
+import { checkFirstUser } from '../metadata/peer-credentials.js';
 import type { OperationClient } from '../router/operation-client.js';
 import { executeCommand, type Router } from '../router/types.js';
 
@@ -171,6 +172,7 @@ export class RestoreService {
   async start(request: StartRestoreRequest, timeoutMs: number): Promise<RestoreState> {
     validate(request);
     const deadline = this.#deadline(timeoutMs);
+    if (request.hasUsers) await this.#checkUsersAllowed(timeoutMs);
     let restore = await this.#readRestore(deadline);
     checkReplaced(request, restore);
     if (restore?.phase === 'aborting') restore = await this.#end(restore, 'aborting', deadline);
@@ -322,6 +324,15 @@ export class RestoreService {
     const restoreId = restore.id;
     await this.#send({ kind: 'restore-end', restoreId, isAbort, items: ALL_BUCKETS }, deadline);
     return this.#update(restore, { ...restore, phase: isAbort ? 'aborted' : 'finished' }, deadline);
+  }
+
+  /** The users are added last, so this would otherwise fail with every key loaded. */
+  async #checkUsersAllowed(timeoutMs: number): Promise<void> {
+    if (this.#deps.options.tlsCertFile !== null) return;
+    const metadata = await readLatestMetadata(this.#deps, timeoutMs);
+    const rejection = metadata.users === undefined ? checkFirstUser(metadata) : null;
+    if (rejection !== null)
+      throw new RkvError(rejection.code, `the backup has users: ${rejection.message}`);
   }
 
   async #readRestore(deadline: MonoMs): Promise<RestoreState | null> {

@@ -292,6 +292,7 @@ export function restoreBackup(
     const request = {
       backupId: manifest.id,
       ...(backup.manifest === undefined && { streamId: randomUUID() }),
+      ...(manifest.users.length > 0 && { hasUsers: true }),
       revision: revisionAfterRollback(manifest.revision, now) + bumpRevision,
       wallOffsetMs: manifest.wallOffsetMs,
     };

@@ -27,3 +27,28 @@ it('lets a node repeat a join whose proposal has an unknown outcome', async () =
     message: 'no reply',
   });
 });
+
+it.each([
+  ['join', {}],
+  ['rebuild its store', { rebuild: [], hardStates: [] }],
+])('does not let an unauthenticated node %s in a cluster with users', async (_, fields) => {
+  const cluster = {
+    dataDir: { identity: { immutableOptions: {}, hasUsers: true } },
+    errors: silentErrors(),
+    meta: { clusterVersion: 14, metadata: newMetadata() },
+  };
+  const node = { diskId: 'disk', release: '1', labels: {}, versions: { min: 13, max: 14 } };
+  const request = {
+    kind: 'join',
+    clusterId: null,
+    id: 1,
+    immutableOptions: {},
+    fresh: false,
+    node,
+  };
+  expect(await handleJoinRequest(cluster as never, { ...request, ...fields }, true)).toEqual({
+    kind: 'refused',
+    code: 'UNAUTHENTICATED',
+    message: expect.stringContaining('--peer-secret-file'),
+  });
+});

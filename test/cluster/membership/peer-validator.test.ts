@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest';
 import type { DataDir } from '../../../src/cluster/membership/data-dir.js';
 import type { PeerBoot } from '../../../src/cluster/membership/identity-file.js';
 import { PeerRejections, PeerValidator } from '../../../src/cluster/membership/peer-validator.js';
-import type {
-  ClusterMetadata,
-  NodeLifecycle,
+import {
+  type ClusterMetadata,
+  NO_USERS,
+  type NodeLifecycle,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import type { PeerHello } from '../../../src/rpc/transport/transport.js';
@@ -32,7 +33,7 @@ function setup(
     if (rejection === null) validator.onPeerUp(hello.node, hello, 0);
     return rejection;
   };
-  return { check, boots, validator };
+  return { check, boots, validator, meta: deps.meta };
 }
 
 const hello = (bootId: string, bootCount: number, diskId = 'disk', node = 2): PeerHello => ({
@@ -49,6 +50,16 @@ const hello = (bootId: string, bootCount: number, diskId = 'disk', node = 2): Pe
 });
 
 describe('PeerValidator', () => {
+  it('believes a claim of newer metadata only with authentication, once there are users', () => {
+    const { validator, meta } = setup();
+    const unknown = { ...hello('x', 1, 'disk', 9), metadataAt: 21 };
+    expect(validator.check({ ...unknown, isUnauthenticated: true })).toBeNull();
+    meta.adopt({ ...meta.metadata, users: { ...NO_USERS, version: 1 } });
+    expect(validator.check({ ...unknown, isUnauthenticated: true })).toBe('unknown-node');
+    expect(validator.check(unknown)).toBeNull();
+    expect(validator.check({ ...hello('x', 1), isUnauthenticated: true })).toBeNull();
+  });
+
   it('rejects an unknown node', () => {
     expect(setup().check(hello('x', 1, 'disk', 9))).toBe('unknown-node');
   });

@@ -75,6 +75,16 @@ describe('the first user', () => {
     expect(isOpen(s, 1)).toBe(false);
   });
 
+  it('is checked before a restore of users changes anything', async () => {
+    const s = await open({});
+    const backup = { backupId: 'ab', revision: 1, wallOffsetMs: 0, hasUsers: true };
+    const start = () => inNode(s, 1, () => apiOf(s, 1).admin.restore.start(backup, 5_000));
+    await expect(start()).rejects.toThrow(/the backup has users.*--peer-secret-file/);
+    expect(await inNode(s, 1, () => apiOf(s, 1).admin.restore.get(5_000))).toBeFalsy();
+    for (const id of [1, 2, 3]) await restart(s, id, SECRET);
+    expect(await start()).toMatchObject({ phase: 'loading' });
+  });
+
   it('needs no secret on a single node, which also upgrades without one', async () => {
     const s = await open({ holdClusterVersion: true }, 1);
     await addUser(s);

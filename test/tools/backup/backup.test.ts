@@ -5,6 +5,7 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { AdminClient } from '../../../src/client/admin.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { decodeChunkHeader, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
+import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
 import { expectMode } from '../../support/platform.js';
 
@@ -93,6 +94,16 @@ it('retries a chunk before loading the next, and reads only a little ahead', asy
     .mockRejectedValueOnce(new RkvError('NO_LEADER', 'failover'));
   await restoreBackup(cluster, backup, { ...OPTIONS, onProgress });
   expect(loaded).toBe(100);
+});
+
+it('announces the users of a backup before loading anything', async () => {
+  const cluster = fakeCluster();
+  const opened = { ...(await cluster.open()), manifest: { ...manifest, users: [IMPLICIT_USER] } };
+  const backup = await createBackup({ ...cluster, open: async () => opened }, path, OPTIONS);
+  cluster.startRestore.mockRejectedValue(new RkvError('CONFLICT', 'no peer secret'));
+  await expect(restoreBackup(cluster, backup, OPTIONS)).rejects.toThrow('no peer secret');
+  expect(cluster.startRestore.mock.lastCall![0].hasUsers).toBe(true);
+  expect(cluster.restoreChunk).not.toHaveBeenCalled();
 });
 
 describe('the revision after a restore', () => {

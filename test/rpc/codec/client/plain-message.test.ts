@@ -296,6 +296,7 @@ const SAMPLES: {
       backupId: 'b',
       replaces: 3,
       isCopying: true,
+      hasUsers: true,
       streamId: 's',
       revision: 2 ** 52,
       wallOffsetMs: -1,
