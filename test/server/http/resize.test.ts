@@ -45,7 +45,7 @@ it('shares one timeout among the steps of a resize', async () => {
       defaultTimeoutMs: 5000,
     },
     auth: {
-      authenticate: (...args: unknown[]) => (args.at(-1) as (caller: Caller) => void)(caller),
+      authenticate: (...args: unknown[]) => (args[4] as (caller: Caller) => void)(caller),
       audit: vi.fn(),
     },
     admin: {

@@ -31,7 +31,7 @@ it('logs no error when a client leaves before the first byte of a streamed respo
     clientMemory: new ClientMemory(new MemoryBudget()),
     limits: { connections: 8, receiveTimeoutMs: 60_000, bufferedBytes: 1e8, defaultTimeoutMs: 1 },
     auth: {
-      authenticate: (...args: unknown[]) => (args.at(-1) as (caller: Caller) => void)(caller),
+      authenticate: (...args: unknown[]) => (args[4] as (caller: Caller) => void)(caller),
     },
     kv: { batchGet: async () => [stored], abandon: () => undefined },
     logger,
