@@ -59,6 +59,8 @@ export function decodeText(bytes: Uint8Array, name: string): string {
  * @throws {RkvError} `USAGE` if it cannot be read. The system's error is the `cause`.
  */
 export async function* readChunks(input: Input): AsyncGenerator<Buffer> {
+  if (input === '')
+    throw new RkvError('USAGE', 'a file name is empty; give it a value, or remove it');
   // Node reads a directory on stdin as empty: `< "$DIR/$FILE"` with FILE unset would erase a value.
   if (input === STDIN && statStdio(0).isDirectory())
     throw new RkvError('USAGE', 'stdin is a directory, not a file');

@@ -47,6 +47,7 @@ export async function loadOptions(sources: OptionSources): Promise<LoadedOptions
   const builder = new OptionsBuilder();
   const extras = new Map();
   rejectMistakenVariables(sources.env ?? {});
+  if (sources.file === '') throw emptyValueError('--config');
   if (sources.file !== undefined) {
     builder.placeDefaultDataDir(baseDirectoryOf(sources.file));
     const map = await readYaml(sources.file);

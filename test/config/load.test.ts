@@ -250,6 +250,7 @@ describe('validation', () => {
   });
 
   it('names a missing file', async () => {
+    expect(await usageMessage(loadOptions({ file: '' }))).toContain('--config is empty');
     const path = join(dir, 'none.yaml');
     expect(await usageMessage(loadOptions({ file: path }))).toContain(
       `cannot read ${path}: ENOENT`,
