@@ -29,7 +29,7 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
       ? await prune(home, found)
       : { removed: [], firstError: null };
     const outcome = (name: string): string => {
-      if (!confirmed) return 'would remove';
+      if (!confirmed) return this.flags['dry-run'] ? 'would remove' : 'kept';
       return removed.includes(name) ? 'removed' : 'in use:';
     };
     await this.print(

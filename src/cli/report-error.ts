@@ -74,7 +74,11 @@ function unknownCommandError(message: string, commands: readonly string[]): RkvE
   while (count < args.length && isTopic(count)) count++;
   const attempted = args.slice(0, count).join(' ');
   if (commands.includes(args.slice(0, count).join(':'))) {
-    return new RkvError('USAGE', `Unexpected argument: ${args.slice(count).join(' ')}`);
+    // oclif has joined the arguments with colons, which a URL also contains.
+    const extra = args.slice(count);
+    const isUrl = extra[1]?.startsWith('//') === true;
+    const details = isUrl && args[0] === 'migrate' ? { hint: '--from URL' } : {};
+    return new RkvError('USAGE', `Unexpected argument: ${extra.join(isUrl ? ':' : ' ')}`, details);
   }
   const names = commands.map((id) => id.split(':').slice(0, count).join(' '));
   const suggestion = nearestName(attempted, names);

@@ -84,7 +84,7 @@ it.each(['n\n', 'y\n', ''])('prune requires --force if stdin is a pipe with %j',
 
 it('Ctrl-D declines', async () => {
   press(CTRL_D);
-  expect(await runCommand(ClusterPrune, [])).toMatchObject({ code: 0 });
+  expect(await runCommand(ClusterPrune, [])).toMatchObject({ code: 0, stdout: 'kept old\n' });
   expect(clusterExists()).toBe(true);
 });
 
