@@ -396,7 +396,7 @@ it('exports one moment of several shards, beside a backup that it does not count
     ]);
     expect(backup).toMatchObject({ code: 0 });
     const itself = ['import', '--from', `redis://${cluster.nodes[0]!.addresses.redis}`];
-    expect(await rkv(itself)).toMatchObject(failed(7, 'rkv export | rkv import -'));
+    expect(await rkv(itself)).toMatchObject(failed(7, 'rkv export --endpoints SOURCE |'));
   });
 });
 

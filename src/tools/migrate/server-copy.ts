@@ -1,6 +1,10 @@
 /**
  * Copies one moment of a server into a temporary file, from which an import then reads.
  *
+ * It reads key by key, and checks that nothing changed meanwhile: by the counters in Redis's INFO, or by
+ * the keys' revisions if the source is rkv. If Redis has changed, it asks for an RDB snapshot with PSYNC
+ * instead. That is the second choice because it makes Redis fork.
+ *
  * @see docs/internals/export.md, "Importing from a server"
  */
 
@@ -149,8 +153,13 @@ async function readRkv(connection: RedisConnection, spool: RecordSpool): Promise
         // The user may lack the right.
         readOptions.now,
       ),
-    // INFO describes only one node.
-    isIdle: () => false,
+    // Asked only if the keys could not be counted. The Redis port does not show every shard's commit index.
+    isIdle() {
+      throw sourceChanged(
+        'the source did not count its keys in a transaction, so changes cannot be ruled out',
+        'allow its user MULTI, EXEC and DBSIZE',
+      );
+    },
   };
   const check = new RevisionCheck(keys);
   try {
@@ -273,14 +282,15 @@ export async function copyServer(options: CopyOptions): Promise<RecordReader> {
     const spool = new RecordSpool(options);
     if (await withRedis(masters[0] as RedisMaster, (connection) => readRkv(connection, spool)))
       throw sourceChanged(
-        'the source changed while it was being read, or its user may not run MULTI and DBSIZE to rule that out',
-        'stop its writers, copy a snapshot with rkv export | rkv import -',
+        'the source changed while it was being read',
+        'stop its writers, copy a snapshot with rkv export --endpoints SOURCE | rkv import - --endpoints TARGET',
       );
     return (readOptions) => spool.read(readOptions);
   }
   if (info.some((fields) => fields.rdb_changes_since_last_save === undefined))
     return copySnapshot(masters, "the source's INFO does not show whether it changes", options);
-  // A Redis that has just gone quiet has one more save due.
+  // Redis saves some time after its last write, which resets the counter that would show a change. A quiet
+  // server does not save twice, so a second attempt succeeds without a fork.
   for (let isFirst = true; ; isFirst = false) {
     const spool = new RecordSpool(options);
     const result = await readWhileUnchanged(masters, spool);
