@@ -13,7 +13,8 @@ const READ_MODES = ['linearizable', 'follower', 'lease', 'stale'] as const;
 export const dataFlags = {
   read: Flags.option({
     options: READ_MODES,
-    description: 'Read consistency mode [default: lease]',
+    description:
+      'Read consistency mode. lease asks a quorum unless leaderLeases is on [default: lease]',
     helpGroup: 'DATA',
   })(),
   'max-staleness': durationFlag({

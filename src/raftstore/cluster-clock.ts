@@ -39,6 +39,10 @@ interface ClockSample {
 export class ClusterClock {
   readonly #clock: Clock;
   readonly #samples = new Map<NodeId, ClockSample>();
+  /**
+   * Cluster time minus the monotonic clock. Samples are relative to that clock too, so that they do not
+   * age. Only `wallOffsetMs` is another kind of offset.
+   */
   #offset: number;
   #adjustedAt: MonoMs;
   #last = 0;
@@ -121,6 +125,9 @@ export class ClusterClock {
   /**
    * Moves toward the median of the live voting nodes' clocks. Called once per heartbeat.
    *
+   * Two thresholds apply. The node trusts no time until it hears a majority, or a quorum (`isQuorum`).
+   * It then moves time only as far as half of all voting nodes confirm.
+   *
    * @param nonVoting - Peers whose clocks are ignored.
    * @param isNonVoting - Whether this node's own clock is ignored too.
    * @param isQuorum - Whether this node and the given peers may proceed without a majority.
@@ -156,7 +163,7 @@ export class ClusterClock {
       : samples.flatMap(({ clusterOffset }) => clusterOffset ?? []);
     this.#offset = Math.max(this.#offset, ...peerOffsets);
     const isColdStart = !this.#trusted && peerOffsets.length === 0;
-    if (isColdStart && !this.#knowsDowntime(offsets, votingNodes, now)) return;
+    if (isColdStart && !this.#tryColdStart(offsets, votingNodes, now)) return;
     this.#trusted = true;
     const confirmedSkew = () => skewToMedian(offsets, this.#offset, half(votingNodes));
     // Only the wall clocks can tell how long the whole cluster was down.
@@ -169,14 +176,16 @@ export class ClusterClock {
   }
 
   /**
-   * Whether a cold start has heard enough clocks. Fewer than half never are, even if their nodes could
-   * commit. Suppose that two of five nodes start an hour after the last log entry:
+   * Records what a cold start still waits for, and returns whether it may proceed. Fewer than half of the
+   * clocks are never enough, even if their nodes could commit.
+   *
+   * Suppose that two of five nodes start an hour after the last log entry:
    *
    * - If they trusted their clocks, and both were a day ahead, they would expire a day's worth of keys.
    * - If they resumed from that entry, they would be an hour behind. A lock that they granted for 30 s
    *   would end as soon as the other three nodes added the hour.
    */
-  #knowsDowntime(offsets: number[], votingNodes: number, now: MonoMs): boolean {
+  #tryColdStart(offsets: number[], votingNodes: number, now: MonoMs): boolean {
     this.#missingClocks = Math.max(0, half(votingNodes) - offsets.length);
     if (this.#missingClocks > 0) {
       this.#coldStartAt = null;
@@ -184,11 +193,13 @@ export class ClusterClock {
     }
     this.#coldStartAt ??= now;
     if (offsets.length >= votingNodes || now - this.#coldStartAt >= COLD_START_WAIT_MS) return true;
+    const medianDowntimeMs = skewToMedian(offsets, this.#offset);
     // One node of two has no second opinion. Its peer may well be running, and about to connect.
-    const stepMs =
-      offsets.length === 1 ? 0 : skewToMedian(offsets, this.#offset, half(votingNodes));
-    // One slow clock among three of five would hide the downtime, which a fourth clock can confirm.
-    return skewToMedian(offsets, this.#offset) - Math.max(0, stepMs) <= CLOCK_TOLERANCE_MS;
+    if (offsets.length === 1) return medianDowntimeMs <= CLOCK_TOLERANCE_MS;
+    // Suppose that three of five clocks put the downtime at 60 s, 60 s and, wrongly, 0 s. The median is
+    // 60 s, but three clocks confirm only 0 s. A fourth clock would settle that, so it is worth a wait.
+    const confirmedDowntimeMs = skewToMedian(offsets, this.#offset, half(votingNodes));
+    return medianDowntimeMs - Math.max(0, confirmedDowntimeMs) <= CLOCK_TOLERANCE_MS;
   }
 
   /**
