@@ -6,6 +6,7 @@ import type { ClusterStatus } from '../../src/api/status.js';
 import { ClientCommand, durationFlag } from '../../src/cli/client-command.js';
 import { runUntilSignal } from '../../src/cli/exit.js';
 import { printJsonToStderr, printToStderr } from '../../src/cli/output.js';
+import { formatDuration } from '../../src/cli/status-view.js';
 import { transferTimeoutFlag } from '../../src/cli/transfer.js';
 import type { AdminClient } from '../../src/client/admin.js';
 import { systemClock } from '../../src/common/clock.js';
@@ -42,10 +43,7 @@ const periodFlag = Flags.custom<number>({
   parse: async (text, _context, { name }) => {
     const value = text.trim();
     if (/^[\d.]+$/.test(value))
-      throw new RkvError(
-        'USAGE',
-        `--${name}: '${value}' needs a unit, such as ${value}d or ${value}h`,
-      );
+      throw new RkvError('USAGE', `--${name}: '${value}' needs a unit, as in 7d or 12h`);
     const ms = parseDurationFlag(`--${name}`, value);
     if (ms >= 1) return ms;
     throw new RkvError('USAGE', `--${name}: the duration must be at least 1ms, got '${value}'`);
@@ -136,7 +134,7 @@ export default class BackupFollow extends ClientCommand<typeof BackupFollow> {
     const { fullEveryMs, retainMs } = this.#schedule;
     if (retainMs < fullEveryMs)
       this.usageError(
-        '--retain cannot be shorter than --full-every, which is 1d by default',
+        `--retain cannot be shorter than --full-every, but they are ${formatDuration(retainMs)} and ${formatDuration(fullEveryMs)}`,
         'raise --retain or lower --full-every; the unit m is minutes, and d is days',
       );
     await this.withClient(({ admin }) => this.#follow(admin, archive));

@@ -28,7 +28,7 @@ import { withTransferProgress } from './transfer.js';
 function requireChoice(doubts: readonly string[]): void {
   if (doubts.length === 0) return;
   throw new RkvError('CONFLICT', `choose a point with --at: ${doubts.join('; ')}`, {
-    hint: 'to restore the latest point nevertheless, pass --at latest',
+    hint: 'if the loss was intended or has been undone, pass --at latest',
   });
 }
 

@@ -8,7 +8,7 @@ const commands = await loadCliCommands();
 it.each([
   ['backup create', 's3://b/p', 'rkv backup follow s3://b/p'],
   ['backup follow', '-', 'not stdout'],
-  ['backup follow', 'archive --retain 7', "--retain: '7' needs a unit, such as 7d"],
+  ['backup follow', 'archive --retain 7', "--retain: '7' needs a unit, as in 7d"],
   ['backup follow', 'archive --full-every 1', "--full-every: '1' needs a unit"],
   ['backup follow', 'archive --retain 1m', '--retain cannot be shorter than --full-every'],
   ['backup follow', 'archive --retain 2d --full-every 3d', 'cannot be shorter'],

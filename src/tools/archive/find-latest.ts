@@ -38,14 +38,19 @@ export function checkNothingLater(
   latest: ReadableChain | null,
 ): void {
   if (lostChain !== null) throw missingChain(lostChain);
+  // A full backup that never finished is harmless while the chain before it is intact, so name that damage first.
+  let unfinished: RkvError | undefined;
   for (const outline of outlines) {
     const { files, endDamage } = outline;
-    if (files.chain < (latest?.files.chain ?? 0)) return;
+    if (files.chain < (latest?.files.chain ?? 0)) break;
     if (endDamage !== null) throw endDamage;
     if (!isReadable(outline)) continue;
-    if (latest === null || feedOf(outline) !== feedOf(latest) || endOf(outline) > endOf(latest))
-      throw missingFull(files.chain);
+    if (latest !== null && feedOf(outline) === feedOf(latest) && endOf(outline) <= endOf(latest))
+      continue;
+    if (files.hadFull) throw missingFull(files.chain);
+    unfinished ??= missingFull(files.chain);
   }
+  if (unfinished !== undefined) throw unfinished;
 }
 
 /** The last point of a branch, or null if it has no full backup. */

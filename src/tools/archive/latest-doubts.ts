@@ -21,7 +21,7 @@ function afterFlush(flushes: readonly Flush[], latest: Point): string[] {
     ? `, or for those before the burst of flushes that it ends, --at ${formatPointId(first.before)}`
     : '';
   return [
-    `the latest point follows a ${command} at ${new Date(flush.time).toISOString()}; for the keys before it, pass --at ${formatPointId(flush.before)}${burst}`,
+    `the latest point, ${describePoint(latest)}, follows a ${command} at ${new Date(flush.time).toISOString()}; for the keys before it, without any later write, pass --at ${formatPointId(flush.before)}${burst}`,
   ];
 }
 

@@ -95,6 +95,18 @@ it('does not take an older chain for the latest if the current one is gone', asy
   expect(await find(archive, 102)).toBe('c1p2');
 });
 
+it.each([fullName(1), segmentName(1, 2)])(
+  'blames %s, and not an unfinished successor',
+  async (lost) => {
+    const { archive, objects } = await buildArchive([
+      [100, [mark(110)], [mark(120)]],
+      [110, [mark(120)]],
+    ]);
+    for (const name of [fullName(2), 'chain-000002/full.stored', lost]) objects.delete(name);
+    await expect(findPoint(archive, { kind: 'latest' })).rejects.toThrow(`${lost} is missing`);
+  },
+);
+
 it('skips a chain without a full backup only if an older one reaches as far', async () => {
   const overlapping = await buildArchive([
     [100, [mark(110)], [mark(120)]],
