@@ -68,7 +68,7 @@ export function startAccessControl(
       async read(timeoutMs) {
         latest = await readLatestMetadata(cluster, timeoutMs);
         const { users } = latest;
-        if (users === undefined) peerAuthPolicy.onConfirmedOpen();
+        peerAuthPolicy.onLatestMetadata(latest);
         await marked;
         return users ?? NO_USERS;
       },
@@ -109,7 +109,7 @@ export function startAccessControl(
   if (resetAdminPassword)
     logger.warn({}, 'every start resets the admin password until resetAdminPassword is removed');
   const loader = expectsUsers || mayHaveMissedUsers ? repeat(clock, loadUsers) : null;
-  const poller = repeat(clock, pollUsersWithoutLeader(cluster, auth), POLL_MS);
+  const poller = repeat(clock, pollUsersWithoutLeader(cluster, auth, peerAuthPolicy), POLL_MS);
   return {
     auth,
     async close() {
@@ -129,6 +129,7 @@ export function startAccessControl(
 function pollUsersWithoutLeader(
   { node: self, meta, peers, raftStore }: ClusterContext,
   auth: AccessControl,
+  peerAuthPolicy: PeerAuthPolicy,
 ): () => Promise<number> {
   let turn = 0;
   return async () => {
@@ -140,7 +141,9 @@ function pollUsersWithoutLeader(
       .filter((id) => id !== self && heartbeats.isAlive(id));
     const peer = live[turn++ % live.length];
     const metadata = peer === undefined ? undefined : await peers.metadata(peer, null, POLL_MS);
-    if (metadata?.users !== undefined) auth.load(metadata.users);
+    if (metadata?.users === undefined) return POLL_MS;
+    auth.load(metadata.users);
+    peerAuthPolicy.onMetadata(metadata);
     return POLL_MS;
   };
 }

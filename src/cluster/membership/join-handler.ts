@@ -56,6 +56,11 @@ const STEP_TIMEOUT_MS = 2_000;
 const LOCAL_APPLY_TIMEOUT_MS = 1_000;
 const POLL_MS = 10;
 
+const NEEDS_SECRET = refuse(
+  'UNAUTHENTICATED',
+  'the cluster has users, so start every node with the same --peer-secret-file',
+);
+
 /**
  * Handles a pre-join RPC from a node that is not a peer yet.
  *
@@ -68,7 +73,12 @@ export function handleJoinRequest(
   body: unknown,
   isUnauthenticated = false,
 ): Promise<JoinResponse> {
-  return answer(cluster, body, isUnauthenticated).catch((thrown: unknown) => {
+  // The first user may be created while the request waits for the metadata group.
+  const withoutUsers = (response: JoinResponse): JoinResponse =>
+    isUnauthenticated && response.kind === 'member' && response.member.metadata.users !== undefined
+      ? NEEDS_SECRET
+      : response;
+  return answer(cluster, body, isUnauthenticated).then(withoutUsers, (thrown: unknown) => {
     cluster.errors.tolerate('a join request failed', thrown);
     return toRefusal(thrown);
   });
@@ -93,10 +103,7 @@ async function answer(
     return notReady(`this is cluster '${clusterName}', not '${request.clusterName}'`);
   if (request.kind === 'disk') return checkDisk(cluster, request);
   // Below version 15, plaintext gets this far. The answer would contain the password hashes.
-  if (isUnauthenticated && hasUsers(meta, cluster.dataDir)) {
-    const reason = 'the cluster has users, so start every node with the same --peer-secret-file';
-    return refuse('UNAUTHENTICATED', reason);
-  }
+  if (isUnauthenticated && hasUsers(meta, cluster.dataDir)) return NEEDS_SECRET;
   const mismatch = findIdentityMismatch(cluster, request);
   if (mismatch !== null) return refuse('WRONG_IDENTITY', mismatch);
   if (request.rebuild === undefined) return admitNode(cluster, request);

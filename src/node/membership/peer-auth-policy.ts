@@ -5,6 +5,7 @@
  * @see docs/internals/peer-authentication.md
  */
 import { PEER_AUTH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import {
   currentMembers,
@@ -37,7 +38,7 @@ export class PeerAuthPolicy {
   async start(): Promise<void> {
     const { dataDir, adminPassword } = this.#context;
     const { bootstrapped, hadPeerCredential } = dataDir.identity;
-    this.#meta.watch(() => this.#update());
+    this.#meta.watch((metadata) => this.onMetadata(metadata));
     if (this.#credentials.length > 0) {
       // This must be durable before the node registers, which allows a first user.
       if (!hadPeerCredential) await dataDir.update({ hadPeerCredential: true });
@@ -59,17 +60,18 @@ export class PeerAuthPolicy {
     );
   }
 
-  /** Call when a linearizable read has found no users. */
-  onConfirmedOpen(): void {
-    this.#isConfirmedOpen = true;
-    this.#update();
+  /** Call with the result of a linearizable read. */
+  onLatestMetadata(latest: ClusterMetadata): void {
+    if (latest.users === undefined) this.#isConfirmedOpen = true;
+    this.onMetadata(latest);
   }
 
-  #update(): void {
+  /** Call with each version of the metadata that this node sees, its own or a peer's. */
+  onMetadata({ users, clusterVersion }: ClusterMetadata): void {
     const { dataDir, environment } = this.#context;
-    const { metadata, clusterVersion } = this.#meta;
-    const isEnforced = clusterVersion >= PEER_AUTH_CLUSTER_VERSION;
-    if (isEnforced && metadata.users !== undefined && !this.#knowsUsers) {
+    const isEnforced =
+      Math.max(clusterVersion, this.#meta.clusterVersion) >= PEER_AUTH_CLUSTER_VERSION;
+    if (isEnforced && users !== undefined && !this.#knowsUsers) {
       this.#knowsUsers = true;
       // If this write fails, the next start finds the users in the metadata, and writes again.
       dataDir.update({ requiresPeerAuth: true }).catch(() => undefined);

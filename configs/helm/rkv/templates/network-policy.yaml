@@ -3,7 +3,7 @@
 {{- $existing := lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace $name }}
 {{- range dig "spec" "ingress" list $existing }}
 {{- if not (or .from $.Values.networkPolicy.clients) }}
-{{- fail "the installed NetworkPolicy admits everyone, and this upgrade would cut off its clients; list them in networkPolicy.clients" }}
+{{- fail (printf "the installed NetworkPolicy admits everyone, and this upgrade would cut off its clients; list them in networkPolicy.clients, which is [{podSelector: {matchLabels: {%s-client: 'true'}}}] if they all have that label" $name) }}
 {{- end }}
 {{- end -}}
 # Policies add up, so a rule that admitted every source would override a namespace that denies by default.
