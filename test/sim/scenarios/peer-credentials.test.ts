@@ -144,7 +144,10 @@ it('a node that is cut off from the metadata leader learns of users from another
   s.cluster.network.cut(cutOff, leader);
   await addUser(s);
   await s.until('node 3 requires a login', () => !isOpen(s, 3));
-  await s.until('its peer port requires the secret', () => s.node(3).dataDir.identity?.requiresPeerAuth === true);
+  await s.until(
+    'its peer port requires the secret',
+    () => s.node(3).dataDir.identity?.requiresPeerAuth === true,
+  );
   await addUser(s, 'second');
   await s.until('node 3 knows the second user', () => apiOf(s, 3).auth.hasUser('second'));
   expect(s.leader(META_GROUP)?.id).toBe(leader);
