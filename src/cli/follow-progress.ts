@@ -44,7 +44,7 @@ function describe(progress: ReturnType<typeof measure>): string {
     etaMs && `${formatDuration(Math.max(etaMs, 1000))} left`,
     phase === 'following' && etaMs === 0 && 'caught up',
   ];
-  return `${phase}: ${parts.filter(Boolean).join(', ')}`;
+  return `${phase}: ${parts.filter(Boolean).join(', ') || 'waiting for the snapshot'}`;
 }
 
 /** Writes JSON lines, a status line on a terminal, or otherwise occasional log lines. */

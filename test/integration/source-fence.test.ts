@@ -139,7 +139,7 @@ describe.skipIf(!REDIS_SERVER)('a fence', () => {
     };
     const original = await settings(connect(port));
     const url = `redis://127.0.0.1:${port}`;
-    const [server] = await (await raise(url)).keep();
+    const [server] = await (await raise(url)).finalize();
     expect(server).toMatchObject({ port, isSaved: true });
     await expect((await restart()).incr('n')).rejects.toThrow(REFUSED);
     expect(await describeEarlierFence(await findMasters(sourceOf(url)))).toContain(
@@ -151,7 +151,7 @@ describe.skipIf(!REDIS_SERVER)('a fence', () => {
 
   it('of a finished cutover outlasts the abort or failed cutover of another cluster', async () => {
     const { redis, url } = await start();
-    await (await raise(url)).keep();
+    await (await raise(url)).finalize();
     await lift(url);
     await (await raise(url)).lift();
     await expect(redis.incr('n')).rejects.toThrow(REFUSED);
@@ -161,7 +161,7 @@ describe.skipIf(!REDIS_SERVER)('a fence', () => {
     const master = await start();
     const replica = await start(['--replicaof', '127.0.0.1', `${master.port}`]);
     await linked(master.redis);
-    const servers = await (await raise(master.url)).keep();
+    const servers = await (await raise(master.url)).finalize();
     expect(servers).toMatchObject([{ port: master.port, isSaved: false }, { port: replica.port }]);
     await replica.redis.replicaof('NO', 'ONE');
     await expect(replica.redis.incr('n')).rejects.toThrow(REFUSED);
@@ -220,7 +220,7 @@ describe.skipIf(!REDIS_SERVER)('a fence', () => {
       details: { hint: expect.stringContaining('--no-fence') },
     });
     await redis.acl('SETUSER', "o'hara", '+config');
-    const [server] = await (await raise(login)).keep();
+    const [server] = await (await raise(login)).finalize();
     expect(`${server!.undo}`).not.toContain('secret');
     await execa('sh', ['-c', server!.undo.join('\n')], { input: 'secret\n' });
     expect(await redis.incr('n')).toBe(1);

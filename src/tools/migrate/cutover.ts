@@ -45,7 +45,7 @@ import { readBacklog } from './replication.js';
 import {
   type FencedServer,
   type FenceMode,
-  keepEarlierFence,
+  finalizeEarlierFence,
   SourceFence,
 } from './source-fence.js';
 import { findSpool, removeSpools } from './spool.js';
@@ -380,7 +380,7 @@ async function drainAndFinish(client: Client, options: CutoverOptions): Promise<
     if (await isOpen()) throw overtaken;
     const isLifted = (await fence?.lift()) ?? true;
     if (fence?.mayBeRaised && (await isOpen())) {
-      await fence.keep();
+      await fence.finalize();
       throw overtaken;
     }
     throw (await unpause(paused.values())) && isLifted ? error : stillBlocked(error);
@@ -403,7 +403,7 @@ async function drainAndFinish(client: Client, options: CutoverOptions): Promise<
       : Promise.reject(stillBlocked(error)),
   );
   const waitedMs = Date.now() - startedAt;
-  const fenced = (await fence?.keep()) ?? [];
+  const fenced = (await fence?.finalize()) ?? [];
   // The application may have shut the source down already. An RDB save resets `changes` to 0.
   const final = await sampleWrites(masters).catch(() => sample);
   const hasChanged = final.some(
@@ -434,7 +434,7 @@ const withShortTimeout = (source: RedisOptions): RedisOptions => ({
 
 /** For a repeated cutover. It raises no fence, since the operator may have gone back to Redis. */
 async function confirmFence(masters: readonly RedisMaster[]): Promise<FencedServer[]> {
-  const fenced = await keepEarlierFence(masters);
+  const fenced = await finalizeEarlierFence(masters);
   if (fenced !== null) return fenced;
   throw new RkvError('CONFLICT', 'an earlier command cut over, but Redis still accepts writes', {
     hint: 'list what rkv lacks with rkv migrate verify, and shut Redis down; or accept this with --no-fence',
@@ -459,7 +459,7 @@ export async function fenceLostSource(
       await fence.lift();
       throw error;
     });
-    return await fence.keep();
+    return await fence.finalize();
   } catch (error) {
     if (error instanceof RkvError) return [];
     throw error;

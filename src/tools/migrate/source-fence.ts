@@ -1,9 +1,16 @@
 /**
- * Makes Redis refuse writes after a cutover, by asking it for more replicas than it can have.
+ * Makes Redis answer every write with NOREPLICAS after a cutover, by setting `min-replicas-to-write` to
+ * more replicas than it can have.
  *
- * The fence is added to the value of `min-replicas-to-write`, so 1 becomes 758000001. Each server thus
- * records its own original value, and any later command can lift the fence of one that has died. Once rkv
- * is open, the fence becomes final, and only the operator lifts it.
+ * The fence is added to the setting's value. Each server thus records its own original settings, and any
+ * later command can lift the fence of one that has died. A fence is *pending* during the cutover. Once
+ * rkv is open it becomes *final*, and only the operator lifts it. As `min-replicas-to-write` and
+ * `min-replicas-max-lag`:
+ *
+ * | Original | Pending        | Final          |
+ * |----------|----------------|----------------|
+ * | 1, 7     | 758000001, 7   | 760000001, 7   |
+ * | 0, 0     | 759000000, 10  | 761000000, 10  |
  *
  * @see docs/internals/cutover.md
  */
@@ -20,11 +27,14 @@ import {
 
 const MIN_REPLICAS = 'min-replicas-to-write';
 const MAX_LAG = 'min-replicas-max-lag';
-/** No master has this many replicas. A value above it that is not a fence of rkv's is the operator's own. */
+/**
+ * Original values are below this, since no master has so many replicas. An operator who has set a higher
+ * one has fenced the server already, and rkv leaves that alone.
+ */
 const MAX_ORIGINAL = 1_000_000;
 /** Arbitrary, so that an operator is unlikely to have chosen it. */
 const FENCE = 758 * MAX_ORIGINAL;
-/** Redis ignores `MIN_REPLICAS` while `MAX_LAG` is 0. This fence records that the lag was raised too. */
+/** Redis ignores `MIN_REPLICAS` while `MAX_LAG` is 0. This fence says that the lag was 0, and must be restored. */
 const FENCE_AND_LAG = FENCE + MAX_ORIGINAL;
 /** Added to either fence to make it final. */
 const FINAL = 2 * MAX_ORIGINAL;
@@ -103,13 +113,13 @@ async function readSettings({ call }: RedisConnection): Promise<Settings> {
   return settings;
 }
 
-const change = ({ options }: Server, plan: (settings: Settings) => Change[]): Promise<void> =>
+const reconfigure = ({ options }: Server, plan: (settings: Settings) => Change[]): Promise<void> =>
   withRedis(options, async (connection) => {
     for (const [name, value] of plan(await readSettings(connection)))
       await connection.call('CONFIG', 'SET', name, value);
   });
 
-/** Lists the replicas in `INFO replication`. An importer has no port. */
+/** Lists the replicas in `INFO replication`. The connection of `rkv migrate follow` has port 0, and is left out. */
 function replicasOf(server: RedisOptions, info: Record<string, string | undefined>) {
   const timeoutMs = Math.min(server.timeoutMs, MAX_SOURCE_TIMEOUT_MS);
   return Object.values(info).flatMap((value): RedisOptions[] => {
@@ -155,7 +165,7 @@ const replicaObjection = (replica: RedisOptions, { message }: RkvError): string 
   `the replica ${addressOf(replica)} would accept writes after a failover (${message})`;
 
 /** Lists why a fence on this master would harm other applications, or would not hold. */
-async function findObjections(connection: RedisConnection, followed: number | null) {
+async function findObjections(connection: RedisConnection, followedDatabase: number | null) {
   const objections: string[] = [];
   const version = `${(await connection.info('server')).redis_version}`;
   if (Number.parseInt(version, 10) < 7)
@@ -166,12 +176,12 @@ async function findObjections(connection: RedisConnection, followed: number | nu
     return '';
   });
   if (/ name=sentinel-\w+-(cmd|pubsub) /.test(clients)) objections.push(SENTINEL_OBJECTION);
-  if (followed === null) return objections;
+  if (followedDatabase === null) return objections;
   const used = new Set((await countKeys(connection, null)).map(({ database }) => database));
   // An empty queue has no keys. Every connection starts in database 0, so there only a blocked one counts.
   for (const [, flags, database] of clients.matchAll(/ flags=(\S+).*? db=(\d+)/g))
     if (database !== '0' || flags?.includes('b')) used.add(Number(database));
-  used.delete(followed);
+  used.delete(followedDatabase);
   if (used.size > 0)
     objections.push(
       `it would also stop the writes to database ${[...used].join(', ')}, which rkv does not follow`,
@@ -189,12 +199,12 @@ function cannotFence(error: RkvError): RkvError {
 }
 
 /** Makes a server's fence final, and saves it to the configuration file if there is one. */
-async function save(server: Server): Promise<FencedServer> {
+async function finalizeServer(server: Server): Promise<FencedServer> {
   const { options, settings } = server;
   const saving = async (): Promise<void> => {
     // A concurrent cutover that failed may have lifted the fence.
-    await change(server, changesToRaise);
-    await change(server, changesToFinalize);
+    await reconfigure(server, changesToRaise);
+    await reconfigure(server, changesToFinalize);
     await withRedis(options, ({ call }) => call('CONFIG', 'REWRITE'));
   };
   const isSaved = await saving().then(
@@ -222,7 +232,7 @@ function undoCommands(server: RedisOptions, settings: Settings, isSaved: boolean
 
 async function liftAll(servers: Iterable<Server>): Promise<boolean> {
   const lifts = Array.from(servers, (server) =>
-    change(server, (settings) => (hasPendingFence(settings) ? changesToLift(settings) : [])),
+    reconfigure(server, (settings) => (hasPendingFence(settings) ? changesToLift(settings) : [])),
   );
   return (await Promise.allSettled(lifts)).every(({ status }) => status === 'fulfilled');
 }
@@ -257,7 +267,7 @@ export class SourceFence {
     for (const server of servers)
       try {
         // Setting the current value proves that CONFIG SET is allowed.
-        await change(server, ({ maxLag }) => [[MAX_LAG, maxLag]]);
+        await reconfigure(server, ({ maxLag }) => [[MAX_LAG, maxLag]]);
         ready.push(server);
       } catch (error) {
         if (server.isMaster) throw cannotFence(toRkvError(error));
@@ -282,7 +292,7 @@ export class SourceFence {
   async raise(): Promise<void> {
     for (const server of this.#servers) {
       this.#remember(server);
-      await change(server, changesToRaise);
+      await reconfigure(server, changesToRaise);
     }
   }
 
@@ -296,9 +306,9 @@ export class SourceFence {
     return this.#fenced.size > 0;
   }
 
-  /** Makes the fence last, once rkv is open. A server that is already shut down counts as not saved. */
-  keep(): Promise<FencedServer[]> {
-    return Promise.all(this.#servers.map(save));
+  /** Makes the fence final and saves it, once rkv is open. A server that is already shut down counts as not saved. */
+  finalize(): Promise<FencedServer[]> {
+    return Promise.all(this.#servers.map(finalizeServer));
   }
 
   #remember(server: Server): void {
@@ -307,14 +317,14 @@ export class SourceFence {
 }
 
 /** Saves the fence that an earlier command has raised. Returns null if a master accepts writes. */
-export async function keepEarlierFence(
+export async function finalizeEarlierFence(
   masters: readonly RedisMaster[],
 ): Promise<FencedServer[] | null> {
   const { servers, masterErrors } = await findServers(masters);
   const isRaised = ({ settings }: Server): boolean => refusesWrites(settings);
   if (masterErrors.some(({ code }) => code !== 'UNREACHABLE')) return null;
   if (servers.some((server) => server.isMaster && !isRaised(server))) return null;
-  return Promise.all(servers.filter(isRaised).map(save));
+  return Promise.all(servers.filter(isRaised).map(finalizeServer));
 }
 
 /** Says how to lift the fence of an earlier cutover. Returns null unless a master is known to have one. */
