@@ -50,8 +50,10 @@ export function startAccessControl(
     dataDir.identity.hasUsers === true ||
     meta.metadata.users !== undefined;
   const { mayHaveMissedUsers } = peerAuthPolicy;
+  // The write of `hasUsers`. A read of the users waits for it, so that this node acknowledges the first
+  // user only once it would not start open after a crash.
   let marked = Promise.resolve();
-  /** The result of the read that precedes every update. */
+  /** `UserService` calls `read` before every `update`, which checks the members in this result. */
   let latest = meta.metadata;
   const auth = new AccessControl({
     clock,
@@ -73,7 +75,8 @@ export function startAccessControl(
         return users ?? NO_USERS;
       },
       async update(update, timeoutMs) {
-        // The metadata group checks this only from version 15. If one node has TLS, all do.
+        // The metadata group checks this only from version 15. A node with TLS connects only to
+        // nodes with certificates, so it needs no check, even of members that have not registered.
         const needsCheck = update.ifVersion === 0 && environment.tls === undefined;
         const rejection = needsCheck ? checkFirstUser(latest) : null;
         return rejection ?? metaClient.propose({ op: 'update-users', update }, timeoutMs);

@@ -21,6 +21,7 @@ export class PeerAuthPolicy {
   readonly #meta: MetadataState;
   readonly #credentials: readonly string[];
   #isConfirmedOpen = false;
+  /** The cluster has users and enforces authentication. Neither can be undone, so this stays true. */
   #knowsUsers: boolean;
 
   constructor(context: NodeContext, meta: MetadataState) {
@@ -52,7 +53,11 @@ export class PeerAuthPolicy {
     }
   }
 
-  /** Whether the other nodes could have created the first user while this node was down. */
+  /**
+   * Whether the other nodes could have created the first user while this node was down. From version 15,
+   * that needs a credential on every member, so a node that has never had one rules it out. Older
+   * builds create users without that check.
+   */
   get mayHaveMissedUsers(): boolean {
     return (
       this.#meta.clusterVersion < PEER_AUTH_CLUSTER_VERSION ||
@@ -76,7 +81,11 @@ export class PeerAuthPolicy {
       // If this write fails, the next start finds the users in the metadata, and writes again.
       dataDir.update({ requiresPeerAuth: true }).catch(() => undefined);
     }
+    // Node 3 was down when the first user was created, and restarts with metadata that has none. Until it
+    // catches up, any process could pose as a member and fetch its data. So it assumes users, unless
+    // that would cut it off from a member that has no secret.
     const assumesUsers = isEnforced && !this.#isConfirmedOpen && this.#canAllMembersAuthenticate;
+    // A founding node would otherwise form its cluster with any process that answers at a listed address.
     const isFounding = !dataDir.identity.bootstrapped && this.#credentials.length > 0;
     environment.peerAuth?.setRequired(this.#knowsUsers || assumesUsers || isFounding);
   }

@@ -85,6 +85,10 @@ export class PeerAuth {
    * Tries each secret, and then plaintext if that is allowed. A failed handshake ends its connection,
    * so each further try needs a new one.
    *
+   * A listener can force plaintext by failing the handshake. That gains it nothing that the cluster does
+   * not offer anyway: only this node's own state allows plaintext, never an answer from the listener, and
+   * `setRequired` closes those connections when that state changes.
+   *
    * @param isAlwaysRequired - Rules out plaintext, whatever `isRequired` says.
    */
   dialer(isAlwaysRequired = false): Dialer {
