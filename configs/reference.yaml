@@ -17,7 +17,7 @@ clusterName: default
 # text or null · --cluster-id · RKV_CLUSTER_ID
 clusterId: null
 
-# Data directory, created with mode 0700.
+# Data directory, created with mode 0700. With --config, the default is beside that file.
 # a path · --data-dir · RKV_DATA_DIR
 dataDir: ./data
 
@@ -25,7 +25,7 @@ dataDir: ./data
 # one of level, memory · --engine · RKV_ENGINE
 engine: level
 
-# Open a compressed store even if the patched LevelDB does not load. A damaged table can then return overwritten values.
+# Use the stock LevelDB if the patched one does not load. A damaged table can then return overwritten values.
 # true or false · --allow-stock-leveldb · RKV_ALLOW_STOCK_LEVELDB
 allowStockLeveldb: false
 
