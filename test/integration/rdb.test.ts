@@ -95,6 +95,9 @@ async function fill(redis: Redis, { hasFieldExpiry }: Features): Promise<void> {
   pipeline
     .xgroup('CREATE', 'stream', 'g', 0)
     .xgroup('CREATE', 'stream', BINARY, '$')
+    // By name it precedes `g`, but its consumers are stored after those of `g`.
+    .xgroup('CREATE', 'stream', 'aa', 0)
+    .xreadgroup('GROUP', 'aa', 'bob', 'COUNT', 2, 'STREAMS', 'stream', '>')
     .xgroup('CREATECONSUMER', 'stream', 'g', 'idle')
     .xreadgroup('GROUP', 'g', 'alice', 'COUNT', 1100, 'STREAMS', 'stream', '>')
     .xclaim('stream', 'g', BINARY, 0, '20-1', 'IDLE', 7200_000)

@@ -2,7 +2,7 @@
 
 import { bytesField, formatTimestamp } from '../../api/kv-json.js';
 import type { Command } from '../../api/request.js';
-import { asBuffer, fromByteKey } from '../../common/bytes.js';
+import { asBuffer, type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { clampTime } from '../../kv/commands/expiry.js';
 import {
@@ -73,7 +73,23 @@ function* liveFields(key: WholeKey, toUnix: ToUnix, nowMs: number): Generator<Ha
     }
 }
 
-/** Takes one pass per kind of element, since commands must create them in another order than they are stored in. */
+/** Returns a function that yields the next elements of a kind, for as long as they belong to a group. */
+function byGroup(key: WholeKey, prefix: string): (group: ByteKey) => Generator<Element> {
+  const elements = elementsWithPrefix(key, prefix);
+  let next = elements.next();
+  return function* (group) {
+    for (; !next.done && splitScopedName(next.value.name).group === group; next = elements.next())
+      yield next.value;
+  };
+}
+
+/** Consumers and pending entries are stored under their group's name with a length prefix, which changes the order. */
+const scopeOf = (group: ByteKey): string => `${group.length}:${group}`;
+
+/**
+ * Yields the entries, the counters, and then each group with its consumers and pending entries, as an RDB
+ * file needs them. That is not the stored order, so it takes one pass per kind of element.
+ */
 function* streamItems(key: WholeKey, toUnix: ToUnix): Generator<StreamItem> {
   for (const { name, value } of elementsWithPrefix(key, ENTRY_PREFIX))
     yield { kind: 'entry', id: toIdText(idInName(name)), fields: decodeFields(value) };
@@ -84,29 +100,33 @@ function* streamItems(key: WholeKey, toUnix: ToUnix): Generator<StreamItem> {
     entriesAdded: toCount(entriesAdded),
     maxDeletedId: toIdText(maxDeletedId),
   };
-  for (const { name, value } of elementsWithPrefix(key, 'g')) {
-    const { lastDeliveredId, entriesRead } = decodeGroup(value);
+  const groups = Array.from(elementsWithPrefix(key, 'g'), ({ name, value }) => ({
+    name: name.slice(1),
+    ...decodeGroup(value),
+  })).sort((a, b) => (scopeOf(a.name) < scopeOf(b.name) ? -1 : 1));
+  if (groups.length === 0) return;
+  const [consumersOf, pendingOf] = [byGroup(key, 'c'), byGroup(key, 'p')];
+  for (const { name: groupName, lastDeliveredId, entriesRead } of groups) {
+    const group = fromByteKey(groupName);
     yield {
       kind: 'group',
-      group: fromByteKey(name.slice(1)),
+      group,
       lastDeliveredId: toIdText(lastDeliveredId),
       entriesRead: entriesRead === null ? null : toCount(entriesRead),
     };
-  }
-  for (const { name } of elementsWithPrefix(key, 'c')) {
-    const { group, rest } = splitScopedName(name);
-    yield { kind: 'consumer', group: fromByteKey(group), consumer: fromByteKey(rest) };
-  }
-  for (const { name, value } of elementsWithPrefix(key, 'p')) {
-    const { id, consumer, deliveredAt, deliveryCount } = decodePending(idInName(name), value);
-    yield {
-      kind: 'pending',
-      group: fromByteKey(splitScopedName(name).group),
-      consumer: fromByteKey(consumer),
-      id: toIdText(id),
-      deliveredAt: formatTimestamp(toUnix(deliveredAt)) as string,
-      deliveryCount: toCount(deliveryCount),
-    };
+    for (const { name } of consumersOf(groupName))
+      yield { kind: 'consumer', group, consumer: fromByteKey(splitScopedName(name).rest) };
+    for (const { name, value } of pendingOf(groupName)) {
+      const { id, consumer, deliveredAt, deliveryCount } = decodePending(idInName(name), value);
+      yield {
+        kind: 'pending',
+        group,
+        consumer: fromByteKey(consumer),
+        id: toIdText(id),
+        deliveredAt: formatTimestamp(toUnix(deliveredAt)) as string,
+        deliveryCount: toCount(deliveryCount),
+      };
+    }
   }
 }
 
