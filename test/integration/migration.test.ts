@@ -83,6 +83,8 @@ async function readValue(redis: Redis, key: Buffer): Promise<unknown> {
       const fields = toPairs(await call('HGETALL', key));
       return fields.length > 512 ? fields.sort() : fields;
     }
+    case 'ReJSON-RL':
+      return call('JSON.GET', key);
     case 'zset':
       return call('ZRANGE', key, 0, -1, 'WITHSCORES');
     default:
@@ -256,14 +258,6 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
 
     const file = sandbox.path('all.ndjson');
     expect(await rkv(['export', file])).toMatchObject(succeeded('exported 15 keys'));
-    const scanned = await rkv(['export', '--allow-changes']);
-    // The two readers return the members of large collections and sorted sets in different orders.
-    const shortLines = (text: string) =>
-      text
-        .split('\n')
-        .filter((line) => line.length < 9999 && !line.includes('zset'))
-        .sort();
-    expect(shortLines(await readFile(file, 'utf8'))).toEqual(shortLines(scanned.stdout));
     await target.flushall();
     await target.function('FLUSH');
     expect(await rkv(['import', file])).toMatchObject(succeeded('imported 15 keys'));
@@ -382,6 +376,71 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await target.ttl('k')).toBeGreaterThan(9000);
   });
 });
+
+/** Adds what Redis 7.2 cannot hold, and side state in keys that span several chunks of a backup. */
+async function fillSideState(redis: Redis): Promise<void> {
+  const fields = numbers(5000);
+  const pipeline = redis
+    .pipeline()
+    .call('HSET', ['expiring', ...fields.flatMap((i) => [i, i])])
+    .call('HPEXPIREAT', 'expiring', 4e12, 'FIELDS', 3, 0, 2500, 4999)
+    .call('HPEXPIREAT', 'expiring', 4e12 + 1, 'FIELDS', 1, 7)
+    .call('HPEXPIREAT', 'hash', 4e12, 'FIELDS', 1, BINARY)
+    .call('JSON.SET', 'document', '$', '{"z":1.0,"a":[null,"é",1e300]}')
+    .call('JSON.SET', 'big-document', '$', JSON.stringify(numbers(100_000)))
+    .pexpireat('big-document', 4e12)
+    .setrange('sparse', MIB, 'end')
+    .append('dense', randomBytes(300_000))
+    .setrange('dense', 5, 'patch')
+    .xadd('drained', '5-5', 'f', 'v')
+    .xgroup('CREATE', 'drained', 'g', 0)
+    .xreadgroup('GROUP', 'g', 'alice', 'STREAMS', 'drained', '>')
+    .xdel('drained', '5-5');
+  for (const group of ['', 'aa', 'a long group name'])
+    pipeline
+      .xgroup('CREATE', 'stream', group, 0)
+      .xreadgroup('GROUP', group, `reader ${group}`, 'COUNT', 400, 'STREAMS', 'stream', '>');
+  pipeline.xdel('stream', '30-1');
+  expect((await pipeline.exec())?.filter(([error]) => error)).toEqual([]);
+}
+
+/** Reads what `contents` leaves out. */
+async function sideState(redis: Redis): Promise<unknown> {
+  const groups = await Promise.all(
+    ['g', BINARY, '', 'aa', 'a long group name'].map(async (group) => {
+      const consumers = await redis.callBuffer('XINFO', 'CONSUMERS', 'stream', group);
+      const pending = await redis.callBuffer('XPENDING', 'stream', group, '-', '+', 9999);
+      return [
+        // Without their idle times.
+        (consumers as unknown[][]).map((fields) => fields.slice(0, 4)),
+        (pending as unknown[][]).map((fields) => fields.toSpliced(2, 1)),
+      ];
+    }),
+  );
+  return toText([
+    groups,
+    await redis.call('HPEXPIRETIME', ['expiring', 'FIELDS', 5000, ...numbers(5000)]),
+    await redis.call('HPEXPIRETIME', 'hash', 'FIELDS', 2, BINARY, '__proto__'),
+  ]);
+}
+
+for (const [file, flags, tags] of [
+  ['snapshot.rdb', [], []],
+  ['snapshot.ndjson', [], ['nightly']],
+  ['scan.rdb', ['--allow-changes'], ['nightly']],
+  ['scan.ndjson', ['--allow-changes'], ['nightly']],
+] as const)
+  it(`keeps every type and its side state in ${file}`, { tags: [...tags] }, async () => {
+    await fill(target);
+    await target.select(0);
+    await fillSideState(target);
+    const readAll = async () => [await contents(target), await sideState(target)];
+    const expected = await readAll();
+    expect(await rkv(['export', sandbox.path(file), ...flags])).toMatchObject(succeeded('21 keys'));
+    await target.flushall();
+    expect(await rkv(['import', sandbox.path(file)])).toMatchObject(succeeded('21 keys'));
+    expect(await readAll()).toEqual(expected);
+  });
 
 it('exports one moment of several shards, beside a backup that it does not count as', async () => {
   await createBalances(target);
