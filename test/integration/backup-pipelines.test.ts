@@ -133,7 +133,7 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
       expect(await to.function('LIST')).toEqual([]);
     }
     await failure('rkv health', target).toThrow('is unfinished');
-    await bash(`FILE=$(ls rkv-*.age); ${restore.trim()} --add-users`, target);
+    await bash(`FILE=$(ls rkv-*.age); ${restore}`, target);
     expect([await to.dbsize(), await to.fcall('f', 0)]).toEqual([KEYS, 1]);
     expect(await to.acl('USERS')).toContain('backup');
   });

@@ -150,7 +150,7 @@ it('upgrades 1.0.0, indexes its data, and restores the index from its archive', 
     await cluster.client.admin.users.add('restorer', { rights: ['admin'], password: PASSWORD });
     expect(
       await sandbox.json(
-        ['backup', 'restore', 'archive'],
+        ['backup', 'restore', 'archive', '--add-users'],
         cliOptions(PROJECT, cluster, 'restorer'),
       ),
     ).toMatchObject({
