@@ -112,7 +112,11 @@ it('upgrades a cluster with users, although one node has no secret and one has a
   }
   const client = await clientOf(1);
   const status = () => client.admin.status();
-  const findings = async () => (await status()).findings?.map(({ kind, nodes }) => [kind, nodes]);
+  // A build without a compiler also reports its LevelDB.
+  const findings = async () =>
+    (await status()).findings
+      ?.filter(({ kind }) => kind !== 'stock-leveldb')
+      .map(({ kind, nodes }) => [kind, nodes]);
   await expect.poll(findings, POLL).toEqual([['peers-unauthenticated', [2, 3]]]);
   await expect(joinVia(1, {})).rejects.toMatchObject(UNAUTHENTICATED);
   expect((await status()).cluster.version).toBeLessThan(PEER_AUTH_CLUSTER_VERSION);
