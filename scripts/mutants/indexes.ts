@@ -76,7 +76,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query ignores intents',
     edits: [
       {
-        file: 'src/kv/search/shard-searches.ts',
+        file: 'src/kv/search/query/shard-searches.ts',
         find: 'awaited.length > 0 &&',
         replace: 'false &&',
       },
@@ -87,7 +87,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query includes every commit while it waits',
     edits: [
       {
-        file: 'src/kv/search/open-transactions.ts',
+        file: 'src/kv/search/query/open-transactions.ts',
         find: 'if (attempts.has(id)) view.include(keys);',
         replace: 'view.include(keys);',
       },
@@ -98,7 +98,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query sees a long command half applied',
     edits: [
       {
-        file: 'src/kv/search/open-transactions.ts',
+        file: 'src/kv/search/query/open-transactions.ts',
         find: '...locks.chunkedIntents(),',
         replace: '',
       },
@@ -109,7 +109,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query omits a key that a long command renews',
     edits: [
       {
-        file: 'src/kv/search/open-transactions.ts',
+        file: 'src/kv/search/query/open-transactions.ts',
         find: '...locks.locksOnExpiredKeys(now).filter(locksCoveredKey),',
         replace: '',
       },
@@ -119,7 +119,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index: a query returns an expired key',
     edits: [
-      { file: 'src/kv/search/shard-source.ts', find: 'throw LOG_TIME_BEHIND;', replace: ';' },
+      { file: 'src/kv/search/query/shard-source.ts', find: 'throw LOG_TIME_BEHIND;', replace: ';' },
     ],
     caughtBy: scenario('before they are purged'),
   },
@@ -127,7 +127,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query matches an expired field',
     edits: [
       {
-        file: 'src/kv/search/shard-source.ts',
+        file: 'src/kv/search/query/shard-source.ts',
         find: 'partlyExpired.push(row);',
         replace: 'visit(row);',
       },
@@ -193,7 +193,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: num_docs counts a pending key twice',
     edits: [
       {
-        file: 'src/kv/search/shard-source.ts',
+        file: 'src/kv/search/query/shard-source.ts',
         find: 'for await (const rows of view.outdatedRows()) await add(rows, -1);',
         replace: '',
       },
@@ -204,7 +204,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a broad query counts an expired key',
     edits: [
       {
-        file: 'src/kv/search/broad-rows.ts',
+        file: 'src/kv/search/query/broad-rows.ts',
         find: 'boolean => view.hasOnlyLiveRows(bucket, time);',
         replace: 'boolean => true;',
       },
@@ -215,7 +215,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a broad query counts a pending key twice',
     edits: [
       {
-        file: 'src/kv/search/broad-rows.ts',
+        file: 'src/kv/search/query/broad-rows.ts',
         find: 'count -= rows.filter(',
         replace: 'void rows.filter(',
       },
@@ -226,7 +226,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a broad query drops ties at the end of its page',
     edits: [
       {
-        file: 'src/kv/search/broad-rows.ts',
+        file: 'src/kv/search/query/broad-rows.ts',
         find: 'term !== lastTerm || key < last.key',
         replace: 'term !== lastTerm',
       },
@@ -237,7 +237,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a broad query returns an array once per number',
     edits: [
       {
-        file: 'src/kv/search/broad-rows.ts',
+        file: 'src/kv/search/query/broad-rows.ts',
         find: 'sortTerm(field, row) === wanted[next++]?.term',
         replace: 'true',
       },
@@ -248,7 +248,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a shard accepts an outdated catalog',
     edits: [
       {
-        file: 'src/kv/search/shard-searches.ts',
+        file: 'src/kv/search/query/shard-searches.ts',
         find: 'return isCurrent ? null :',
         replace: 'return true ? null :',
       },

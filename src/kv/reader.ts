@@ -41,7 +41,7 @@ import { readItems } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
 import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './scan.js';
-import type { IndexOperation, ShardSearches } from './search/shard-searches.js';
+import type { IndexOperation, ShardSearches } from './search/query/shard-searches.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 const TIMED_OUT = new RkvError('TIMEOUT', 'the data could not be read before the deadline');

@@ -34,7 +34,7 @@ import { prefetchBatches } from './loading/prefetch.js';
 import type { ShardWork } from './operation.js';
 import { LockTable } from './participant/lock-table.js';
 import { Reader } from './reader.js';
-import type { ShardSearches } from './search/shard-searches.js';
+import type { ShardSearches } from './search/query/shard-searches.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
 import { type HistoryLimits, WatchHistory } from './watch/history.js';
 

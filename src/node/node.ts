@@ -48,7 +48,7 @@ import { OFF } from '../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../config/validate.js';
-import { ShardSearches } from '../kv/search/shard-searches.js';
+import { ShardSearches } from '../kv/search/query/shard-searches.js';
 import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
 import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
 import { RaftStore } from '../raftstore/raft-store.js';

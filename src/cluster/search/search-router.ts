@@ -30,10 +30,10 @@ import {
 import { CommandError } from '../../kv/handler/errors.js';
 import type { OperationOf } from '../../kv/operation.js';
 import { type CommandRequest, commandsOf, isImportBatch, type Request } from '../../kv/request.js';
-import { schemaOf } from '../../kv/search/definition.js';
-import { mergeResults } from '../../kv/search/merge.js';
-import { infoReply, searchReply } from '../../kv/search/replies.js';
-import { parseSearch } from '../../kv/search/search-args.js';
+import { schemaOf } from '../../kv/search/language/definition.js';
+import { parseSearch } from '../../kv/search/language/search-args.js';
+import { mergeResults } from '../../kv/search/query/merge.js';
+import { infoReply, searchReply } from '../../kv/search/query/replies.js';
 import type { Search, SearchResult } from '../../kv/search/types.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';

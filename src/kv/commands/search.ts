@@ -13,8 +13,8 @@ import { type Access, SCAN_ALL, scanPrefix } from '../access/access.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { CATALOG_TOO_LARGE, Catalog } from '../search/catalog.js';
-import { createDefinition } from '../search/definition.js';
-import { parseSchema } from '../search/schema.js';
+import { createDefinition } from '../search/language/definition.js';
+import { parseSchema } from '../search/language/schema.js';
 import { arg, integerArg, optionToken } from './args.js';
 import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 

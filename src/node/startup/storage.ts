@@ -5,7 +5,7 @@ import { RkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { LatencyHistogram } from '../../common/metrics.js';
 import type { Options } from '../../config/options.js';
-import { analyzeStored } from '../../kv/search/stored-content.js';
+import { analyzeStored } from '../../kv/search/indexing/stored-content.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
 import { levelBinary } from '../../storage/engine/level-binary.js';
 import {

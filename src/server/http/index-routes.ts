@@ -10,7 +10,7 @@ import {
 import { asBuffer, type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { peerAddress } from '../../common/listener.js';
-import { schemaOf } from '../../kv/search/definition.js';
+import { schemaOf } from '../../kv/search/language/definition.js';
 import type { Field } from '../../kv/search/types.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { mayListIndex } from '../admin.js';

@@ -8,7 +8,7 @@ import { fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { FETCH_CATALOG, type FetchedCatalog, SET_INDEX } from '../../kv/commands/search.js';
 import { CommandError } from '../../kv/handler/errors.js';
-import { parseSchema } from '../../kv/search/schema.js';
+import { parseSchema } from '../../kv/search/language/schema.js';
 import { decodeDefinition } from '../../storage/store/index/definition.js';
 import {
   displayName,

@@ -5,7 +5,7 @@ import { fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { FETCH_CATALOG, type FetchedCatalog } from '../../kv/commands/search.js';
 import { CommandError } from '../../kv/handler/errors.js';
-import { parseSchema } from '../../kv/search/schema.js';
+import { parseSchema } from '../../kv/search/language/schema.js';
 import { decodeDefinition } from '../../storage/store/index/definition.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import type { Checkpoint } from './checkpoint.js';

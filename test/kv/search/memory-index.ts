@@ -6,8 +6,8 @@ import { type ByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { runToEnd, type Steps } from '../../../src/common/steps.js';
 import { UNMETERED } from '../../../src/kv/json/node.js';
 import { parseJson } from '../../../src/kv/json/parse.js';
-import { analyze } from '../../../src/kv/search/analyze.js';
-import { parseSchema } from '../../../src/kv/search/schema.js';
+import { analyze } from '../../../src/kv/search/indexing/analyze.js';
+import { parseSchema } from '../../../src/kv/search/language/schema.js';
 import type {
   Clause,
   DocumentContent,

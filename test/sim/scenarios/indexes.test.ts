@@ -5,7 +5,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
 import { fromByteKey } from '../../../src/common/bytes.js';
-import { ShardIndexSource } from '../../../src/kv/search/shard-source.js';
+import { ShardIndexSource } from '../../../src/kv/search/query/shard-source.js';
 import { groupId, META_GROUP } from '../../../src/shard/ids.js';
 import { INDEX_TABLES, sealRecord, tableOf } from '../../../src/storage/store/index/encoding.js';
 import type { ShardStore } from '../../../src/storage/store/shard-store.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseSchema } from '../../../src/kv/search/schema.js';
+import { parseSchema } from '../../../src/kv/search/language/schema.js';
 import { argsFromInfo, type InfoReply } from '../../../src/tools/migrate/index-info.js';
 import { attribute, infoReply, type Scripted } from './index-info-replies.js';
 

@@ -1,0 +1,260 @@
+/**
+ * Runs the operations on secondary indexes for all replicas of a node, after a replica has reached the
+ * read index. Each opens a view, and then reads for as long as it needs while entries are applied.
+ *
+ * @see docs/internals/indexes.md
+ */
+
+import { type Clock, pollUntil } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
+import type { MonoMs } from '../../../common/time.js';
+import type { MemoryBudget } from '../../../memory/budget.js';
+import { contains } from '../../../shard/descriptor.js';
+import { StoreFailed } from '../../../storage/engine/ordered-store.js';
+import type { Row } from '../../../storage/store/index/encoding.js';
+import type { IndexStore } from '../../../storage/store/index/index-store.js';
+import {
+  INDEX_CHANGED,
+  type IndexView,
+  type ViewKind,
+} from '../../../storage/store/index/index-view.js';
+import type { ShardState } from '../../../storage/store/types.js';
+import type { AppliedState } from '../../apply.js';
+import type { ReadResult, ReadTime } from '../../evaluation/shard-source.js';
+import { CommandError } from '../../handler/errors.js';
+import {
+  completed,
+  type IndexOutcome,
+  type OperationOf,
+  type OperationResults,
+} from '../../operation.js';
+import { toKeyId } from '../../participant/intent.js';
+import { coveredBuckets } from '../../request.js';
+import { MOVED, NEEDS_TIME } from '../../scan.js';
+import { CATALOG_KEY } from '../catalog.js';
+import { schemaOf } from '../language/definition.js';
+import { parseSearch } from '../language/search-args.js';
+import type { Search } from '../types.js';
+import { executeSearch } from './execute.js';
+import { findOpenTransactions, includeOutcomes } from './open-transactions.js';
+import { type SearchBudget, SearchScheduler } from './search-budget.js';
+import { LOG_TIME_BEHIND, NEEDS_BROAD_VIEW, ShardIndexSource } from './shard-source.js';
+
+export type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>;
+
+/** How long a replica waits for its indexer, before the router may try another replica. */
+const READY_WAIT_MS = 250;
+
+/**
+ * The time limit of a query while the disk is nearly full. An open view keeps compaction from freeing
+ * space, and an older one would make even deletions wait. See `ReaderTracker`.
+ */
+const LOW_DISK_VIEW_MS = 800;
+/** With more keys that are not indexed yet, a search yields to the others before it opens its view. */
+const MAX_PENDING_WITHOUT_TURN = 2000;
+/** The size of one page of keys for FT.DROPINDEX with DD. */
+const MAX_LISTED_BYTES = 1024 * 1024;
+
+const REPLACED = new RkvError('NOT_READY', 'the replica was replaced during the query');
+const SLOW_ON_FULL_DISK = new RkvError(
+  'FULL',
+  `free disk space is below the reserve, so a query may take only ${LOW_DISK_VIEW_MS} ms`,
+);
+const NO_SPACE = 'the index is incomplete, and needs more free disk space to continue';
+
+const answer = (operation: IndexOperation, outcome: IndexOutcome<unknown>): ReadResult =>
+  completed(operation, outcome as OperationResults['search']);
+
+export class ShardSearches {
+  readonly #indexes: IndexStore;
+  readonly #clock: Clock;
+  readonly #scheduler: SearchScheduler;
+  readonly #onBug: (error: unknown) => void;
+
+  /** @param onBug - Called with an unexpected error, which fails only its own query. */
+  constructor(
+    indexes: IndexStore,
+    clock: Clock,
+    memory: MemoryBudget,
+    onBug: (error: unknown) => void,
+  ) {
+    this.#indexes = indexes;
+    this.#clock = clock;
+    this.#scheduler = new SearchScheduler(clock, memory);
+    this.#onBug = onBug;
+  }
+
+  /** Rejects only if another replica may do better: after a failed read, or if this one was replaced. */
+  async read(shard: AppliedState, operation: IndexOperation, time: ReadTime): Promise<ReadResult> {
+    const { state } = shard;
+    const { index, buckets, user = '' } = operation;
+    try {
+      const refusal =
+        contains(buckets, CATALOG_KEY.bucket) && (await checkCatalog(shard, operation));
+      if (refusal) return refusal;
+      const search =
+        operation.kind === 'search' ? parseSearch(schemaOf(index), operation.args) : null;
+      const timeoutAt = this.#clock.monotonic() + (search?.timeoutMs ?? Infinity);
+      const deadline = Math.min(time.deadline ?? Infinity, timeoutAt) as MonoMs;
+      if (!this.#indexes.definitions.has(index.id)) this.#indexes.onUnknownIndex?.();
+      const isReady = () => this.#indexes.isReady(state, index.id, buckets);
+      if (!isReady()) await this.#indexes.waitUntil(isReady, READY_WAIT_MS);
+      return await this.#scheduler.run(user, deadline, (budget) =>
+        this.#readView(shard, operation, search, time, budget, 'ordinary').catch((error) => {
+          if (error !== NEEDS_BROAD_VIEW) throw error;
+          return this.#readView(shard, operation, search, time, budget, 'broad');
+        }),
+      );
+    } catch (error) {
+      return this.#toResult(shard, operation, error);
+    }
+  }
+
+  async #readView(
+    shard: AppliedState,
+    operation: IndexOperation,
+    search: Search | null,
+    time: ReadTime,
+    budget: SearchBudget,
+    kind: ViewKind,
+  ): Promise<ReadResult> {
+    const { state } = shard;
+    const { index, buckets } = operation;
+    // Opening a view lists the pending keys in one go, so the queries then take turns.
+    if (this.#indexes.estimatePending(state, index.id) > MAX_PENDING_WITHOUT_TURN)
+      await budget.checkpoint();
+    // A broad view follows an ordinary one, which has waited already.
+    if (this.#indexes.isDiskLow && kind === 'ordinary') await this.#yieldToCompaction(budget);
+    const { clusterTime, range, rangeEpoch } = state.descriptor;
+    if (state.detached) throw REPLACED;
+    if (coveredBuckets(buckets, range) === null) return MOVED;
+    const { blocking, awaited } = findOpenTransactions(
+      shard.locks,
+      index,
+      Math.max(time.now, clusterTime),
+    );
+    if (blocking.length > 0) return { kind: 'locked', locks: blocking };
+    const view = this.#indexes.openView(state, index.id, buckets, kind);
+    if (view === null) throw INDEX_CHANGED;
+    try {
+      if (awaited.length > 0 && !(await includeOutcomes(shard, view, awaited)))
+        return { kind: 'locked', locks: awaited };
+      // A split or merge takes intents to another lock table, which looks like an abort.
+      if (state.descriptor.rangeEpoch !== rangeEpoch) return MOVED;
+      const source = new ShardIndexSource(
+        view,
+        index,
+        budget,
+        this.#indexes.pendingRows,
+        clusterTime,
+        time,
+      );
+      const value = await this.#evaluate(state, operation, search, view, source);
+      view.assertValid();
+      return answer(operation, { outcome: 'ok', value });
+    } finally {
+      await view.close();
+    }
+  }
+
+  /**
+   * A view keeps LevelDB from freeing space. If queries overlapped without a pause, or ran for seconds,
+   * deleting data could never bring a node back from a full disk.
+   */
+  async #yieldToCompaction(budget: SearchBudget): Promise<void> {
+    await pollUntil(this.#clock, () => !this.#indexes.isWaitingForViews, LOW_DISK_VIEW_MS, 10);
+    budget.shorten(LOW_DISK_VIEW_MS, SLOW_ON_FULL_DISK);
+  }
+
+  async #evaluate(
+    state: ShardState,
+    operation: IndexOperation,
+    search: Search | null,
+    view: IndexView,
+    source: ShardIndexSource,
+  ) {
+    const { index } = operation;
+    if (operation.kind === 'index-keys') return listKeys(view, source, operation.limit);
+    if (search !== null) return executeSearch(source, schemaOf(index), search);
+    const { documents, failures, lastFailure } = await source.totals();
+    return { ...this.#indexes.stats(state.descriptor, index.id), documents, failures, lastFailure };
+  }
+
+  #toResult(shard: AppliedState, operation: IndexOperation, error: unknown): ReadResult {
+    if (error === LOG_TIME_BEHIND) return NEEDS_TIME;
+    if (error instanceof StoreFailed) throw error;
+    // Damage has been reported where it was found, and the replica is being quarantined.
+    if (shard.state.detached || (error instanceof RkvError && error.code === 'CORRUPT'))
+      throw REPLACED;
+    if (error === INDEX_CHANGED) return this.#notReady(shard, operation);
+    if (error instanceof RkvError)
+      return answer(operation, { outcome: 'failed', code: error.code, message: error.message });
+    if (error instanceof CommandError) {
+      const { code, text } = error.reply;
+      return answer(operation, { outcome: 'failed', code, message: text.replace(/^ERR /, '') });
+    }
+    this.#onBug(error);
+    return answer(operation, {
+      outcome: 'failed',
+      code: 'INTERNAL',
+      message: 'the query has failed; see the log',
+    });
+  }
+
+  #notReady({ state, locks }: AppliedState, operation: IndexOperation): ReadResult {
+    const stats = this.#indexes.stats(state.descriptor, operation.index.id);
+    const isFilling = stats.readyBuckets < stats.buckets;
+    if (operation.kind === 'index-info') {
+      // An upper bound must include the keys that acknowledged transactions have yet to create.
+      const documents = locks
+        .all()
+        .reduce((sum, { keys }) => sum + keys.length, state.counts(0).keys);
+      // Even if only a backlog is in the way, the reply must not look like that of a complete index.
+      const readyBuckets = Math.min(stats.readyBuckets, stats.buckets - 1);
+      return answer(operation, {
+        outcome: 'not-ready',
+        stats: { ...stats, documents, readyBuckets },
+      });
+    }
+    return isFilling && this.#indexes.isWaitingForSpace
+      ? answer(operation, { outcome: 'failed', code: 'FULL', message: NO_SPACE })
+      : answer(operation, { outcome: 'not-ready', stats });
+  }
+}
+
+/** Returns null if the sender's catalog is the current one. */
+async function checkCatalog(
+  shard: AppliedState,
+  operation: IndexOperation,
+): Promise<ReadResult | null> {
+  const { state } = shard;
+  if (!contains(state.descriptor.range, CATALOG_KEY.bucket)) return MOVED;
+  if (state.tryMeta(CATALOG_KEY) === undefined) await state.load([CATALOG_KEY]);
+  if (state.detached) throw REPLACED;
+  const lock = shard.locks.isEmpty ? undefined : shard.locks.findExclusive(toKeyId(CATALOG_KEY));
+  if (lock !== undefined) return { kind: 'locked', locks: [lock] };
+  const isCurrent = state.meta(CATALOG_KEY)?.revision === operation.catalogRevision;
+  return isCurrent ? null : answer(operation, { outcome: 'stale-catalog' });
+}
+
+/** Lists pending keys first, and then stored ones in bucket order. It includes expired keys. */
+async function listKeys(view: IndexView, source: ShardIndexSource, limit: number) {
+  const keys: Pick<Row, 'key' | 'revision'>[] = [];
+  let bytes = 0;
+  /** Returns the first row that does not fit. */
+  const add = (rows: readonly Row[]): Row | undefined =>
+    rows.find(({ bucket, key, revision, failure }) => {
+      if (failure !== null || view.isCleared(bucket, revision)) return false;
+      if (keys.length >= limit || bytes >= MAX_LISTED_BYTES) return true;
+      keys.push({ key, revision });
+      bytes += key.length;
+      return false;
+    });
+  for await (const rows of source.pendingRows())
+    if (add(rows) !== undefined) return { keys, nextBucket: view.buckets.first };
+  for await (const rows of view.rows()) {
+    const next = add(rows);
+    if (next !== undefined) return { keys, nextBucket: next.bucket };
+  }
+  return { keys, nextBucket: null };
+}
