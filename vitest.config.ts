@@ -56,7 +56,7 @@ const INTEGRATION = [
 const LOAD = ['test/load/**/*.test.ts'];
 
 /**
- * Stress tests, tests at extreme sizes, and further variants of a test that runs before a merge. Every
+ * Stress tests, tests at extreme sizes, tests of other programs, and further variants of a test. Every
  * feature keeps an end-to-end test without this tag. No mutant may depend on a tagged test. Tests of
  * durability and linearizability, and regression tests of safety bugs, do not belong here.
  */

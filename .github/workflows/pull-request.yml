@@ -19,8 +19,8 @@ jobs:
       matrix:
         command:
           - npm run check && npm test
-          - npx vitest run --project slow --project simulation
-          - npx vitest run --project seeds
+          - npx vitest run --project slow --project simulation --tags-filter='!nightly'
+          - npx vitest run --project seeds --tags-filter='!nightly'
     steps:
       - uses: actions/checkout@v4
         with:
@@ -52,7 +52,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: >-
           sudo env "PATH=$PATH" .ci/run npx vitest run --project integration --project load
-          --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+          --tags-filter='!nightly' --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:

@@ -3,7 +3,7 @@ import { execa } from 'execa';
 import { beforeAll, it } from 'vitest';
 import { installSubproject } from '../../scripts/lib/subproject.js';
 import { PYTHON } from '../redis/differential/server.js';
-import { canRun } from '../support/dependencies.js';
+import { canRunNightly } from '../support/dependencies.js';
 import { useSandbox } from './support.js';
 
 const sandbox = useSandbox('all');
@@ -38,7 +38,9 @@ it('runs BullMQ and a rate limiter on one shard', { tags: ['nightly'] }, async (
     await run`${process.execPath} libraries.js ${library} ${ports}`;
 });
 
-it.skipIf(!canRun(PYTHON, ['-c', 'import celery, redis']))('runs Celery', async ({ signal }) => {
+const hasCelery = canRunNightly(PYTHON, ['-c', 'import celery, redis']);
+
+it.runIf(hasCelery)('runs Celery', { tags: ['nightly'] }, async ({ signal }) => {
   await execa({
     cwd,
     cancelSignal: signal,
@@ -46,8 +48,9 @@ it.skipIf(!canRun(PYTHON, ['-c', 'import celery, redis']))('runs Celery', async 
   })`${PYTHON} celery_app.py ${ports}`;
 });
 
-it.skipIf(!canRun('sidekiq', ['--version']))(
+it.skipIf(!canRunNightly('sidekiq', ['--version']))(
   'lets Sidekiq schedule and retry a job of 1 MB',
+  { tags: ['nightly'] },
   async ({ signal }) => {
     const env = { REDIS_URL: `redis://127.0.0.1:${ports[1]}` };
     await execa({ cwd, env, cancelSignal: signal })`sidekiq -r ./sidekiq_app.rb`;

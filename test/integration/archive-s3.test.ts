@@ -1,4 +1,8 @@
-/** Archives in a real S3 server. */
+/**
+ * Archives in a real S3 server.
+ *
+ * @module-tag nightly
+ */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile, symlink, writeFile } from 'node:fs/promises';

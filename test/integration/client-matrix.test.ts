@@ -18,7 +18,7 @@ import { splitAddress } from '../../src/common/address.js';
 import { RawClient } from '../redis/differential/raw-client.js';
 import { PYTHON, PYTHON_REDIS } from '../redis/differential/server.js';
 import { replay, TRANSCRIPTS } from '../redis/differential/transcripts.js';
-import { canRun } from '../support/dependencies.js';
+import { canRunNightly } from '../support/dependencies.js';
 import { type LocalCluster, useSandbox } from './support.js';
 
 const PASSWORD = 'a-password-for-app';
@@ -38,7 +38,7 @@ const CLIENTS = [
     name: 'phpredis',
     program: 'php',
     args: [driver('php')],
-    isMissing: !canRun('php', ['--ri', 'redis']),
+    isMissing: !canRunNightly('php', ['--ri', 'redis']),
     // Its RedisSentinel only sends queries, and does not connect to the master.
     modes: ['standalone', 'cluster'] as const,
   },
@@ -46,7 +46,7 @@ const CLIENTS = [
     name: 'redis-rb',
     program: 'ruby',
     args: [driver('rb')],
-    isMissing: !canRun('ruby', ['-e', 'require "redis"']),
+    isMissing: !canRunNightly('ruby', ['-e', 'require "redis"']),
   },
 ];
 const CASES = CLIENTS.flatMap(({ modes = MODES, ...client }) =>

@@ -1,4 +1,8 @@
-/** configs/haproxy.cfg with a real HAProxy, and what clients see on an isolated node. */
+/**
+ * configs/haproxy.cfg with a real HAProxy, and what clients see on an isolated node.
+ *
+ * @module-tag nightly
+ */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -6,12 +10,12 @@ import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { expect, it, onTestFinished } from 'vitest';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
-import { canRun } from '../support/dependencies.js';
+import { canRun, canRunNightly } from '../support/dependencies.js';
 import { type LocalCluster, PROJECT, useSandbox, waitFor } from './support.js';
 
 const PASSWORD = 'secret';
 const PYTHON = '/usr/bin/python3';
-const hasPrograms = canRun('haproxy', ['-v']) && canRun(PYTHON, ['-c', 'import redis']);
+const hasPrograms = canRunNightly('haproxy', ['-v']) && canRun(PYTHON, ['-c', 'import redis']);
 const sandbox = useSandbox('all');
 
 /** Changes only the addresses in the file. */
@@ -96,19 +100,15 @@ it.runIf(hasPrograms)(
   },
 );
 
-it.runIf(hasPrograms)(
-  'keeps the majority in service while a shard has no leader',
-  { tags: ['nightly'] },
-  async () => {
-    const cluster = await sandbox.up(['--shards', '3', '--replicas', '1']);
-    const { path, log } = await startHaproxy(cluster);
-    const client = track(new Redis({ path }));
-    await client.ping();
-    await cluster.rkv('cluster', 'kill', '3');
-    await waitFor('the failed check', () => log().includes('node3 is DOWN'));
-    // The read waits for the lost shard for longer than an election timeout.
-    expect((await cluster.rkv('scan', '--timeout', '1500ms')).code).toBe(5);
-    expect(await client.info('replication')).toContain('role:master');
-    expect(log()).not.toMatch(/node[12] is DOWN/);
-  },
-);
+it.runIf(hasPrograms)('keeps the majority in service while a shard has no leader', async () => {
+  const cluster = await sandbox.up(['--shards', '3', '--replicas', '1']);
+  const { path, log } = await startHaproxy(cluster);
+  const client = track(new Redis({ path }));
+  await client.ping();
+  await cluster.rkv('cluster', 'kill', '3');
+  await waitFor('the failed check', () => log().includes('node3 is DOWN'));
+  // The read waits for the lost shard for longer than an election timeout.
+  expect((await cluster.rkv('scan', '--timeout', '1500ms')).code).toBe(5);
+  expect(await client.info('replication')).toContain('role:master');
+  expect(log()).not.toMatch(/node[12] is DOWN/);
+});

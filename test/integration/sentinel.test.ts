@@ -11,7 +11,7 @@ import { splitAddress } from '../../src/common/address.js';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
 import { PYTHON, PYTHON_REDIS, REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
 import { type Plain, RespClient } from '../redis/support/resp-client.js';
-import { canRun } from '../support/dependencies.js';
+import { canRunNightly } from '../support/dependencies.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 
 const sandbox = useSandbox('all');
@@ -291,7 +291,7 @@ describe('four nodes', () => {
   describe('client libraries', { skip: !PYTHON_REDIS }, () => testFaults(LIBRARIES));
 });
 
-const hasCelery = canRun(PYTHON, ['-c', 'import celery, redis']);
+const hasCelery = canRunNightly(PYTHON, ['-c', 'import celery, redis']);
 
 describe('client libraries and job queues', { tags: ['nightly'], skip: !hasCelery }, () => {
   useFourNodes();

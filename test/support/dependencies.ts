@@ -7,9 +7,16 @@ export function skipUnlessCi(reason: string): string {
   return reason;
 }
 
+/**
+ * For a program that `.ci/run` installs only for the nightly tier. The other tier loads the same test
+ * files, so this must not throw. The nightly run fails on a skipped test instead (`FAIL_ON_SKIP`).
+ */
+export const canRunNightly = (command: string, args: readonly string[]): boolean =>
+  spawnSync(command, args, { stdio: 'ignore' }).status === 0;
+
 /** Returns whether the command succeeds. In CI, throws instead of returning false. */
 export function canRun(command: string, args: readonly string[]): boolean {
-  const ok = spawnSync(command, args, { stdio: 'ignore' }).status === 0;
+  const ok = canRunNightly(command, args);
   if (!ok) skipUnlessCi(`\`${command} ${args.join(' ')}\` failed`);
   return ok;
 }

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import { vi } from 'vitest';
 import { freePort } from '../../scripts/lib/free-port.js';
-import { canRun } from './dependencies.js';
+import { canRunNightly } from './dependencies.js';
 
-export const hasS3Server = (): boolean => canRun('weed', ['version']);
+export const hasS3Server = (): boolean => canRunNightly('weed', ['version']);
 
 export const BUCKET = 'backups';
 /** Of the access keys `writer` and `reader`. */

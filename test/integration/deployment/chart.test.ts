@@ -1,4 +1,8 @@
-/** Renders the Helm chart. */
+/**
+ * Renders the Helm chart.
+ *
+ * @module-tag nightly
+ */
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { describe, expect, it } from 'vitest';
@@ -6,7 +10,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { CHART, MANIFEST, renderManifest } from '../../../scripts/lib/manifest.js';
 import { loadOptions } from '../../../src/config/load.js';
 import { RELEASE } from '../../../src/config/release.js';
-import { canRun } from '../../support/dependencies.js';
+import { canRunNightly } from '../../support/dependencies.js';
 
 const ARCHIVER = 'archiver.enabled=true,archiver.location=s3://b/p';
 const EVERYTHING = `${ARCHIVER},backup.enabled=true,backup.claimName=b,serviceMonitor.enabled=true,prometheusRule.enabled=true`;
@@ -22,7 +26,7 @@ const find = async (kind: string, name: string, ...flags: string[]) =>
 const podTemplate = async (...flags: string[]) =>
   (await find('StatefulSet', 'rkv', ...flags)).spec.template;
 
-describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
+describe.skipIf(!canRunNightly('helm', ['version']))('the Helm chart', () => {
   it('passes the linter', async () => {
     await execa`helm lint --strict ${CHART} --set ${EVERYTHING}`;
   });

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { canRun } from '../../support/dependencies.js';
+import { canRun, canRunNightly } from '../../support/dependencies.js';
 import {
   type LocalCluster,
   PROJECT,
@@ -105,8 +105,9 @@ it.runIf(hasRestic)("is backed up by the timer's commands", async () => {
   expect(stdout).toMatch(/snapshot \w+ saved/);
 });
 
-it.runIf(canRun('haproxy', ['-v']))(
+it.runIf(canRunNightly('haproxy', ['-v']))(
   'fails over behind HAProxy, which verifies the nodes',
+  { tags: ['nightly'] },
   async () => {
     const haproxy = (bindPort: number, env = {}) => {
       const config = withNodes(read('configs/haproxy.cfg'), 'redis').replace(

@@ -1,10 +1,13 @@
 /** Validates the deployment files with the tools that consume them. */
 
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
-import { CHART } from '../../../scripts/lib/manifest.js';
-import { canRun } from '../../support/dependencies.js';
+import { parseAllDocuments } from 'yaml';
+import { CHART, MANIFEST } from '../../../scripts/lib/manifest.js';
+import { loadOptions } from '../../../src/config/load.js';
+import { RELEASE } from '../../../src/config/release.js';
+import { canRun, canRunNightly } from '../../support/dependencies.js';
 import { PROJECT, waitFor } from '../support.js';
 import { canCreateHosts, Network } from './network.js';
 
@@ -28,7 +31,18 @@ it.skipIf(!canRun('docker-compose', ['version']))('has a valid Compose file', as
   expect((await run`docker-compose config --quiet`).all).toBe('');
 });
 
-const hasKubernetes = canRun('sh', [
+it('has a Kubernetes manifest that starts this release with valid options', async () => {
+  const objects = parseAllDocuments(readFileSync(MANIFEST, 'utf8')).map((item) => item.toJS());
+  const [node] = objects.find(({ kind }) => kind === 'StatefulSet').spec.template.spec.containers;
+  expect(node.image).toBe(`rkv:${RELEASE}`);
+  const env = Object.fromEntries(node.env.map(({ name, value }) => [name, value]));
+  expect((await loadOptions({ env })).options).toMatchObject({
+    adminPasswordFile: '/etc/rkv/password',
+    tlsKeyFile: '/etc/rkv/tls.key',
+  });
+});
+
+const hasKubernetes = canRunNightly('sh', [
   '-c',
   'command -v helm && command -v etcd && command -v kube-apiserver && command -v kubectl',
 ]);
