@@ -17,7 +17,7 @@ const STATIC_CHECKS: Record<string, readonly (readonly string[])[]> = {
   lint: [['biome', 'check', '--error-on-warnings']],
   unused: [['knip'], ['knip', '--production']],
 };
-const RARE_CHECKS = ['quick-start', 'tarball', 'release'];
+const RARE_CHECKS = ['quick-start', 'tarball', 'release', 'benchmarks'];
 const NAMES = [...Object.keys(STATIC_CHECKS), ...RARE_CHECKS];
 const USAGE = `npm run check [${NAMES.join('|')}]`;
 

@@ -34,7 +34,7 @@ interface Reference {
   readonly run: Round;
 }
 
-/** One run of a scenario in `npm run check release`, which should take at most about 20 minutes. */
+/** One run of a scenario in `npm run check benchmarks`, which should take at most about 20 minutes. */
 interface ReleasePart {
   /** Needed if the scenario has several parts. */
   readonly name?: string;

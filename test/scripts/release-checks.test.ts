@@ -1,14 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { execa } from 'execa';
 import { beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../../scripts/lib/paths.js';
-import { MUTANTS } from '../../scripts/mutants/table.js';
-import { type Check, listChecks } from '../../scripts/release/checks.js';
+import { type Check, listBenchmarks, listReleaseChecks } from '../../scripts/release/checks.js';
 
 let checks: Check[];
 beforeAll(() => {
-  checks = listChecks();
+  checks = [...listReleaseChecks(), ...listBenchmarks()];
 });
 
 it('has distinct names, which include the upgrade, the deployments and the soak test', () => {
@@ -18,10 +16,11 @@ it('has distinct names, which include the upgrade, the deployments and the soak 
     expect.arrayContaining([
       'long/rolling-upgrade',
       'long/deployment/kubernetes',
-      'faults/kill-loop',
+      'tarball/with-compiler',
+      'nightly/1',
     ]),
   );
-  expect(checks.find(({ name }) => name === 'bench/soak')?.command).toContain('--memory-mib');
+  expect(checks.find(({ name }) => name === 'soak')?.command).toContain('--memory-mib');
 });
 
 it('runs only scripts that exist', () => {
@@ -39,22 +38,9 @@ it('repeats a check after a change to the product, or to its own test', () => {
 });
 
 it.each([
-  ['scripts/mutants/table.ts', ['mutants']],
-  ['scripts/faults.ts', ['long', 'faults']],
-  ['scripts/bench/stalls.ts', ['long', 'bench']],
-  ['test/long/deployment/debian.ts', ['long']],
-])('repeats only the groups that use %s, and those that check the whole tree', (path, users) => {
-  const repeated = checks.filter(({ ignores }) => !ignores?.(path));
-  const groups = new Set(repeated.map(({ name }) => name.split('/')[0]));
-  expect([...groups]).toEqual(['tiers', 'tarball', ...users]);
-});
-
-it('can run the mutants in parts that have each of them once', async () => {
-  const list = (part: string) =>
-    execa({
-      cwd: ROOT,
-      lines: true,
-    })`${process.execPath} --import tsx scripts/mutants.ts --list --part ${part}`;
-  const parts = await Promise.all([list('1/2'), list('2/2')]);
-  expect(parts.flatMap(({ stdout }) => stdout)).toEqual(MUTANTS.map(({ name }) => name));
+  ['docs/api.md', ['tarball', 'nightly']],
+  ['test/long/deployment/debian.ts', ['tarball', 'long']],
+])('repeats only the release checks that may use %s', (path, users) => {
+  const repeated = listReleaseChecks().filter(({ ignores }) => !ignores?.(path));
+  expect([...new Set(repeated.map(({ name }) => name.split('/')[0]))]).toEqual(users);
 });
