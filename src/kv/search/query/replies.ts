@@ -24,7 +24,7 @@ const objectReply = (object: Readonly<Record<string, Reply>>): Reply =>
  * @param merged - Has only the hits of the requested page.
  */
 export function searchReply(search: Search, merged: SearchResult): Reply {
-  const flat: Reply[] = [merged.total];
+  const flat: Reply[] = [];
   const results: Reply[] = [];
   for (const hit of merged.hits) {
     const items: Reply[] = ['id', bulk(hit.key)];
@@ -35,12 +35,18 @@ export function searchReply(search: Search, merged: SearchResult): Reply {
     items.push('values', []);
     results.push(mapReply(items));
   }
+  return resultsReply(merged.total, flat, results);
+}
+
+/** The outer shape that FT.SEARCH and FT.AGGREGATE share. `flat` is for RESP2, and `results` for RESP3. */
+export function resultsReply(total: number, flat: Reply[], results: readonly Reply[]): Reply {
+  flat.unshift(total);
   // biome-ignore format: one entry per line
   const map = mapReply([
     'attributes', [],
     'format', 'STRING',
     'results', results,
-    'total_results', merged.total,
+    'total_results', total,
     'warning', [],
   ]);
   return replyByProtocol(flat, map);

@@ -1,0 +1,119 @@
+/** Finds the value of an attribute, a hash field or a JSON path in a stored document. */
+
+import { asBuffer, type ByteKey, fromByteKey } from '../../../common/bytes.js';
+import type { Steps } from '../../../common/steps.js';
+import { SHORT_STEPS } from '../../handler/budget.js';
+import { CommandError } from '../../handler/errors.js';
+import { JsonNode, type Meter } from '../../json/node.js';
+import { type JsonPath, parsePath } from '../../json/path.js';
+import { BACKSLASH, isOpening, QUOTE } from '../../json/scan.js';
+import { select } from '../../json/select.js';
+import { pathsOf } from '../indexing/field-values.js';
+import {
+  isScannable,
+  JsonScanner,
+  type ScannedPath,
+  type Span,
+  unquote,
+} from '../indexing/json-values.js';
+import type { DocumentContent, Schema } from '../types.js';
+import { UNITS_PER_STEP, type Work } from '../work.js';
+
+export type ValueLocation =
+  | { readonly kind: 'hash-field'; readonly field: ByteKey }
+  | { readonly kind: 'json' }
+  | { readonly kind: 'scanned-path'; readonly path: ScannedPath }
+  /** A path with a filter or recursive descent. */
+  | { readonly kind: 'path'; readonly path: JsonPath };
+
+interface StoredValue {
+  /** In the format of dialects 1 and 2. It may be a view of the whole document. */
+  readonly bytes: Uint8Array;
+  /** Set for a JSON number. */
+  readonly isNumber?: true;
+}
+
+/** Parsing or evaluating a path with `json/select.ts` cannot be suspended, so it gets about 10 ms. */
+const MAX_PATH_STEPS = SHORT_STEPS / 2;
+const PATH_TOO_COSTLY = new CommandError(
+  `ERR a JSON path in RETURN or LOAD exceeds the limit of ${MAX_PATH_STEPS} steps per document; avoid filters and '..'`,
+  'LIMIT',
+);
+
+function pathMeter(): Meter {
+  let steps = 0;
+  return {
+    charge(more) {
+      steps += more;
+      if (steps > MAX_PATH_STEPS) throw PATH_TOO_COSTLY;
+    },
+    checkSize() {},
+  };
+}
+
+/** Returns null if no document can have such a value. */
+export function locateValue(schema: Schema, identifier: ByteKey): ValueLocation | null {
+  const field = schema.fields.find(({ attribute }) => attribute === identifier);
+  if (schema.on === 'HASH') return { kind: 'hash-field', field: field?.identifier ?? identifier };
+  if (field) return { kind: 'scanned-path', path: pathsOf(schema)[field.ordinal]! };
+  if (identifier === '$') return { kind: 'json' };
+  if (!identifier.startsWith('$')) return null;
+  try {
+    const path = parsePath(fromByteKey(identifier), pathMeter());
+    return { kind: isScannable(path.segments) ? 'scanned-path' : 'path', path };
+  } catch (error) {
+    if (error instanceof CommandError && error !== PATH_TOO_COSTLY) return null;
+    throw error;
+  }
+}
+
+/** A path yields its first match. Returns undefined if there is no value, or it is a JSON null. */
+export function* readStored(
+  location: ValueLocation,
+  content: DocumentContent,
+  work: Work,
+): Steps<StoredValue | undefined> {
+  if (content.kind === 'hash') {
+    const bytes = location.kind === 'hash-field' ? content.fields.get(location.field) : undefined;
+    return bytes && { bytes };
+  }
+  const text = asBuffer(content.text);
+  let span: Span | undefined;
+  if (location.kind === 'path') {
+    yield;
+    span = select(location.path, JsonNode.root(text, pathMeter()))[0];
+  } else if (location.kind === 'scanned-path') {
+    const scanner = new JsonScanner(text, work, (_, match) => {
+      span ??= match;
+    });
+    yield* scanner.scan([location.path]);
+  } else return { bytes: text };
+  if (span === undefined) return undefined;
+  const { start, end } = span;
+  if (text[start] === QUOTE) return { bytes: yield* unquoteInSteps(text, span) };
+  if (isOpening(text[start])) return { bytes: text.subarray(start, end) };
+  const scalar = text.toString('latin1', start, end);
+  if (scalar === 'null') return undefined;
+  if (scalar === 'true' || scalar === 'false')
+    return { bytes: fromByteKey(scalar === 'true' ? '1' : '0') };
+  return {
+    bytes: fromByteKey(scalar.endsWith('.0') ? scalar.slice(0, -2) : scalar),
+    isNumber: true,
+  };
+}
+
+const LETTER_U = 0x75;
+
+function* unquoteInSteps(text: Buffer, span: Span): Steps<Uint8Array> {
+  const content = text.subarray(span.start + 1, span.end - 1);
+  if (!content.includes(BACKSLASH)) return content;
+  const pieces: Buffer[] = [];
+  for (let start = 0, end = 0; start < content.length; start = end) {
+    if (start > 0) yield;
+    // A piece must not end within an escape, such as `\n` or `\u0001`.
+    while (end < content.length && end - start < UNITS_PER_STEP)
+      end += content[end] !== BACKSLASH ? 1 : content[end + 1] === LETTER_U ? 6 : 2;
+    pieces.push(fromByteKey(unquote(content, { start: start - 1, end: end + 1 })));
+  }
+  return Buffer.concat(pieces);
+}
