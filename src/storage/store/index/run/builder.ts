@@ -1,0 +1,163 @@
+/** Builds a run from analyzed documents: the indexer's for the store, and a query's in memory. */
+
+import type { Steps } from '../../../../common/steps.js';
+import { fullBitmap, newBitmap, setBit } from './bitmap.js';
+import {
+  type BlockLimits,
+  DEFAULT_BLOCK_LIMITS,
+  DOCUMENT_STATUS,
+  type RunHeader,
+} from './header.js';
+import { Run } from './run.js';
+import { RunView } from './run-view.js';
+import { TermSorter } from './term-sorter.js';
+import {
+  type Analysis,
+  type AnalysisResult,
+  type AnalyzedDocument,
+  type ColumnValues,
+  SYSTEM_COLUMNS,
+} from './types.js';
+import { type BlockSink, RunWriter } from './writer.js';
+
+/** Documents, postings or positions that take well under a millisecond. */
+const ITEMS_PER_STEP = 1024;
+const MAX_FAILURE_BYTES = 256;
+/** The heap that an analysis takes besides its contents. */
+const ANALYSIS_OVERHEAD_BYTES = 1024;
+
+const isAnalysis = (result: AnalysisResult): result is Analysis =>
+  result !== null && !('failure' in result);
+
+export function statusOf(result: AnalysisResult): number {
+  if (result === null) return DOCUMENT_STATUS.excluded;
+  return isAnalysis(result) ? DOCUMENT_STATUS.indexed : DOCUMENT_STATUS.failed;
+}
+
+/** Estimates the memory that a result holds, in bytes. */
+export function analysisMemory(result: AnalysisResult): number {
+  if (!isAnalysis(result)) return ANALYSIS_OVERHEAD_BYTES;
+  const { termBytes, termEnds, positions, columns } = result;
+  let bytes = termBytes.length + 3 * termEnds.byteLength + positions.byteLength;
+  for (const column of columns) {
+    if (column.kind === 'blob') bytes += column.bytes.length;
+    else bytes += 8 * column.values.length;
+    if (column.kind === 'strings') for (const { length } of column.values) bytes += length;
+  }
+  return ANALYSIS_OVERHEAD_BYTES + bytes;
+}
+
+const sortByKey = (documents: readonly AnalyzedDocument[]): AnalyzedDocument[] =>
+  documents.toSorted((a, b) => (a.key < b.key ? -1 : 1));
+
+/** @param documents - In any order. There must be at least one, and their keys must differ. */
+export function* buildRun(
+  documents: readonly AnalyzedDocument[],
+  sink: BlockSink,
+  limits: BlockLimits,
+): Steps<RunHeader> {
+  const sorted = sortByKey(documents);
+  const writer = new RunWriter(sink, limits);
+  for (const [doc, { key, bucket, meta, analysis }] of sorted.entries()) {
+    if (doc % ITEMS_PER_STEP === 0) yield;
+    writer.addDocument(key, bucket, meta.revision, meta.crc, statusOf(analysis));
+  }
+  const analyses = sorted.map(({ analysis }) => (isAnalysis(analysis) ? analysis : null));
+  yield* writeTerms(writer, analyses);
+  yield* writeSystemColumns(writer, sorted);
+  yield* writeColumns(writer, analyses);
+  return writer.finish();
+}
+
+/** Like `buildRun`, for a run that is never stored. */
+export function* memoryRun(
+  documents: readonly AnalyzedDocument[],
+  limits = DEFAULT_BLOCK_LIMITS,
+): Steps<RunView> {
+  const sorted = sortByKey(documents);
+  const blocks: Uint8Array[] = [];
+  // These blocks need no checksum, so the header holds their position in its place.
+  const header = yield* buildRun(sorted, (_, __, payload) => blocks.push(payload) - 1, limits);
+  const run = new Run(header, (_, __, position) => blocks[position]!, new Map());
+  const live = newBitmap(run.size);
+  const failed = newBitmap(run.size);
+  for (const [doc, { analysis }] of sorted.entries())
+    if (analysis !== null) setBit(isAnalysis(analysis) ? live : failed, doc);
+  return new RunView(run, fullBitmap(run.size), live, failed);
+}
+
+function* writeTerms(writer: RunWriter, analyses: readonly (Analysis | null)[]): Steps {
+  const sorter = new TermSorter(analyses);
+  yield* sorter.sort();
+  const { order, docs, firstEntries } = sorter;
+  const out = writer.positions;
+  for (let at = 0, work = 0; at < order.length; at++) {
+    const entry = order[at]!;
+    const doc = docs[entry]!;
+    const i = entry - firstEntries[doc]!;
+    const { frequencies, positions, positionEnds } = analyses[doc]!;
+    const end = positionEnds[i]!;
+    for (let j = i === 0 ? 0 : positionEnds[i - 1]!, previous = 0; j < end; j++) {
+      out.varint(positions[j]! - previous);
+      previous = positions[j]!;
+      if (++work % ITEMS_PER_STEP === 0) yield;
+    }
+    writer.addPosting(doc, frequencies[i]!);
+    if (at + 1 === order.length || sorter.compare(entry, order[at + 1]!) !== 0)
+      writer.endTerm(sorter.term(entry));
+    if (++work % ITEMS_PER_STEP === 0) yield;
+  }
+}
+
+const SYSTEM_NUMBERS: readonly [number, (document: AnalyzedDocument) => number | null][] = [
+  [SYSTEM_COLUMNS.bucket, ({ bucket }) => bucket],
+  [SYSTEM_COLUMNS.length, ({ analysis }) => (isAnalysis(analysis) ? analysis.length : null)],
+  [SYSTEM_COLUMNS.expiresAt, ({ meta }) => meta.expiresAt],
+  [SYSTEM_COLUMNS.fieldsExpireAt, ({ meta }) => meta.tree?.nextElementExpiry ?? null],
+];
+
+function* writeSystemColumns(writer: RunWriter, documents: readonly AnalyzedDocument[]): Steps {
+  for (const [number, numberOf] of SYSTEM_NUMBERS) {
+    if (documents.every((document) => numberOf(document) === null)) continue;
+    const column = writer.startColumn(number, 'numbers');
+    for (const document of documents) {
+      const value = numberOf(document);
+      if (value !== null) column.addNumber(value);
+      column.endDocument();
+    }
+    yield;
+  }
+  if (documents.every(({ analysis }) => statusOf(analysis) !== DOCUMENT_STATUS.failed)) return;
+  const column = writer.startColumn(SYSTEM_COLUMNS.failure, 'strings');
+  for (const { analysis } of documents) {
+    if (analysis !== null && 'failure' in analysis)
+      column.addString(analysis.failure.slice(0, MAX_FAILURE_BYTES));
+    column.endDocument();
+  }
+}
+
+function* writeColumns(writer: RunWriter, analyses: readonly (Analysis | null)[]): Steps {
+  const columns = new Map<number, (ColumnValues | undefined)[]>();
+  let work = 0;
+  for (const [doc, analysis] of analyses.entries()) {
+    for (const values of analysis?.columns ?? []) {
+      if (!columns.has(values.column)) columns.set(values.column, new Array(analyses.length));
+      columns.get(values.column)![doc] = values;
+      if (++work % ITEMS_PER_STEP === 0) yield;
+    }
+  }
+  for (const [number, byDocument] of columns) {
+    const column = writer.startColumn(number, byDocument.find(Boolean)!.kind);
+    for (const values of byDocument) {
+      if (values?.kind === 'blob') column.setBlob(values.bytes);
+      else if (values !== undefined) {
+        for (const value of values.values) {
+          if (typeof value === 'number') column.addNumber(value);
+          else column.addString(value);
+          if (++work % ITEMS_PER_STEP === 0) yield;
+        }
+      }
+      if (column.endDocument() > 0) yield;
+    }
+  }
+}
