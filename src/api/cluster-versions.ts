@@ -47,3 +47,6 @@ export const PEER_AUTH_CLUSTER_VERSION = 15;
 
 /** Restore markers whose `importPhase` is `copying`. */
 export const IMPORT_COPY_CLUSTER_VERSION = 15;
+
+/** Secondary indexes as runs of blocks. Below it, this build neither builds, sends nor answers an index. */
+export const BLOCK_INDEX_CLUSTER_VERSION = 15;
