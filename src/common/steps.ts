@@ -32,7 +32,9 @@ export const SLICE_MS = {
   indexing: 5,
   /** The same for a new index. It lasts for minutes, and no write waits for it. */
   backfill: 1,
-  /** One turn of one search. The searches of a node take turns. */
+  /** All searches of a node that have only just started. */
+  cheapSearches: 4,
+  /** The longer searches, at each of the other three levels of the `SearchScheduler`. */
   search: 2,
   /** Verifying and encoding the records of one outgoing snapshot. */
   snapshot: 5,

@@ -106,6 +106,8 @@ interface IndexRead {
   readonly catalogRevision: number;
   /** Users share a node's search capacity fairly. Absent for the default user and the node. */
   readonly user?: string | undefined;
+  /** Shared by the parts of one query, which a node schedules and cancels together. */
+  readonly queryId?: string | undefined;
   readonly buckets: BucketRange;
 }
 

@@ -4,7 +4,7 @@ import { MAX_USER_DATABASE } from '../api/limits.js';
 import type { ClusterContext } from '../cluster/context.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
 import type { Routing } from '../cluster/router/routing-table.js';
-import type { IndexBackPressure } from '../cluster/search/back-pressure.js';
+import type { WriteCredits } from '../cluster/search/write-credits.js';
 import type { LongCommands } from '../cluster/txn/long/long-commands.js';
 import { isLoopback, splitAddress } from '../common/address.js';
 import type { LiveOptions } from '../config/live-options.js';
@@ -52,7 +52,7 @@ interface Services
   readonly messenger: Messenger;
   readonly routing: Routing;
   readonly writeFence: WriteFence;
-  readonly indexBackPressure: IndexBackPressure;
+  readonly writeCredits: WriteCredits;
   readonly local: LocalState;
   readonly link: PeerLink;
   readonly memoryStatus: RespNodeView['memoryStatus'];
@@ -73,8 +73,7 @@ export async function startApiServers(
   const { slowRequests } = services.diagnostics;
   const shared = { clientMemory, slowRequests, auth, scheduler, clock, logger };
   const admission = new AdmissionControl({ ...services, logger, metrics, memory: cluster.memory });
-  // In front of admission control, which would count the held writes as load.
-  const router = services.writeFence.guard(services.indexBackPressure.guard(admission));
+  const router = services.writeFence.guard(admission);
   const kv = new KvService(router, clock, slowRequests);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
   const { tls } = environment;

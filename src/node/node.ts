@@ -28,10 +28,11 @@ import { ShardRouter } from '../cluster/router/router.js';
 import { createRouting } from '../cluster/router/routing-table.js';
 import { createScriptLog } from '../cluster/router/script-log.js';
 import { ScriptRouter } from '../cluster/router/script-router.js';
-import { IndexBackPressure } from '../cluster/search/back-pressure.js';
+import { QueryCancellation } from '../cluster/search/cancellation.js';
 import { CatalogCache, clusterVersionOf } from '../cluster/search/catalog-cache.js';
 import { CatalogFollower } from '../cluster/search/catalog-follower.js';
 import { SearchRouter } from '../cluster/search/search-router.js';
+import { WriteCredits } from '../cluster/search/write-credits.js';
 import { ClusterSettings } from '../cluster/settings.js';
 import { indexReporter } from '../cluster/status/indexes.js';
 import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
@@ -48,6 +49,7 @@ import { OFF } from '../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../config/validate.js';
+import { SearchScheduler } from '../kv/search/query/search-scheduler.js';
 import { ShardSearches } from '../kv/search/query/shard-searches.js';
 import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
 import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
@@ -230,7 +232,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   closers.push(async () => errors.close());
   const messenger = new Messenger(self, transport, errors);
   const peers = definePeerMethods(messenger, transport, () => cluster);
-  const raftStore = createRaftStore(context, local, link, peers);
+  const searchScheduler = new SearchScheduler(clock, memory);
+  const raftStore = createRaftStore(context, local, link, peers, searchScheduler);
   context.raftStore = raftStore;
   const memoryStatus = startMemoryAccounting(context, raftStore, storage, changeBuffer);
   const { clusterId } = context.dataDir.identity;
@@ -316,13 +319,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     catalog,
     scheduler,
     memory,
+    cancellation: new QueryCancellation({ clock, messenger, searchScheduler, livePeers }),
     onCatalogChanged: catalogFollower.wakeAll,
   });
   const restore = new RestoreService({ ...cluster, router, operations });
   const slowRequests = new SlowRequests(clock, context.liveOptions);
   const conditions = createConditionMeter(context, cluster, longCommands, restore, slowRequests);
   const writeFence = new WriteFence(clock);
-  const indexBackPressure = new IndexBackPressure({
+  const writeCredits = new WriteCredits({
     clock,
     messenger,
     indexes: storage.state.indexes,
@@ -406,7 +410,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     router,
     routing,
     writeFence,
-    indexBackPressure,
+    writeCredits,
     blocking,
     pubsub,
     keyChanges,
@@ -479,6 +483,7 @@ function createRaftStore(
   { storage, meta, diskSpace }: LocalState,
   { transport }: PeerLink,
   peers: PeerClient,
+  searchScheduler: SearchScheduler,
 ): RaftStore {
   const { memory, self, dataDir, nodeOptions, liveOptions, clock, logger, metrics } = context;
   const { observer } = context.environment;
@@ -486,7 +491,7 @@ function createRaftStore(
   const events = liveOptions.derive((options) => ({
     flags: parseEventFlags(options.notifyKeyspaceEvents ?? '') ?? 0,
   }));
-  const searches = new ShardSearches(storage.state.indexes, clock, memory, (error) =>
+  const searches = new ShardSearches(storage.state.indexes, clock, searchScheduler, (error) =>
     logger.error(
       { error: error instanceof Error ? error.stack : String(error) },
       'a search has failed',

@@ -9,8 +9,9 @@
  * The node that the client is connected to decides, before routing. The latency that it sees includes
  * the queues of other nodes, and a refused request has reached no shard.
  *
- * A request passes two gates: `AdmissionControl` bounds the memory of the arguments in flight, and
- * then a `Limiter` bounds the number of requests. A client is patient if it has set no deadline.
+ * A request passes three gates, each with a `WaitQueue`: the `IndexGate` bounds the backlog of an index,
+ * `AdmissionControl` the memory of the arguments in flight, and a `Limiter` the number of requests.
+ * A client is patient if it has set no deadline.
  *
  * @see docs/internals/connections.md#admission-control
  * @see RFC 8289 (CoDel), for the minimum delay of an interval as the sign of a standing queue
@@ -26,16 +27,17 @@ import {
   type Router,
 } from '../cluster/router/types.js';
 import { EVENT_LOOP_LIMITS } from '../cluster/txn/limits.js';
-import type { Timer } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';
 import type { MonoMs } from '../common/time.js';
 import { Phase } from '../common/trace.js';
+import { WaitQueue } from '../common/wait-queue.js';
 import { isPublishRequest, namedKeys, type Request } from '../kv/request.js';
 import type { MemoryBudget } from '../memory/budget.js';
 import type { GroupId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
+import { type GateCredits, IndexGate } from './index-gate.js';
 import type { RequestScheduler } from './scheduler.js';
 
 /** Lets a connect, a WATCH and an EXEC fit in a client timeout of one second. */
@@ -113,6 +115,7 @@ interface AdmissionDeps {
   readonly logger: Pick<Logger, 'warn'>;
   readonly metrics: Pick<NodeMetrics, 'shedRequests'>;
   readonly memory: Pick<MemoryBudget, 'heapBytes'>;
+  readonly writeCredits: GateCredits;
 }
 
 const isTimeout = (response: RoutedResponse): boolean =>
@@ -133,10 +136,9 @@ class Limiter {
   readonly #minLimit: number;
   readonly #refuse: (arrival: Arrival) => void;
   #inFlight = 0;
-  /** In arrival order. Empty while shedding. */
-  readonly #waiting = new Set<Arrival>();
+  /** Empty while shedding. */
+  readonly #waiting: WaitQueue<Arrival>;
   #isDequeuing = false;
-  #isCheckScheduled = false;
   /** The number of requests that finish within the target. Probing multiplies it. */
   #limit: number;
   /** The highest limit that a response of this interval supports. */
@@ -158,6 +160,9 @@ class Limiter {
     this.#minLimit = minLimit;
     this.#limit = minLimit;
     this.#refuse = refuse;
+    this.#waiting = new WaitQueue(deps.routing.clock, INTERVAL_MS, (now) =>
+      this.#checkWaiting(now),
+    );
   }
 
   /** Routes, queues or refuses the request. */
@@ -172,10 +177,7 @@ class Limiter {
     if (now < this.#shedUntil) this.#routeOrRefuse(arrival, now);
     else if (!mayWait || (this.#waiting.size === 0 && this.#hasRoom(now)))
       this.#route(arrival, now);
-    else {
-      this.#waiting.add(arrival);
-      this.#scheduleCheck();
-    }
+    else this.#waiting.add(arrival);
   }
 
   #hasRoom(now: number): boolean {
@@ -260,16 +262,6 @@ class Limiter {
     this.#isDequeuing = false;
   }
 
-  #scheduleCheck(): void {
-    if (this.#isCheckScheduled || this.#waiting.size === 0) return;
-    this.#isCheckScheduled = true;
-    this.#deps.routing.clock.after(INTERVAL_MS, () => {
-      this.#isCheckScheduled = false;
-      this.#checkWaiting(this.#deps.routing.clock.monotonic());
-      this.#scheduleCheck();
-    });
-  }
-
   /**
    * Runs once per interval while requests wait, to notice disconnects, deadlines and a stalled
    * queue.
@@ -342,12 +334,21 @@ export class AdmissionControl implements Router {
   #argumentBytes = 0;
   /** When a request that counted toward `#argumentBytes` last succeeded. */
   #progressAt = 0;
-  #memoryCheck: Timer | null = null;
-  /** Requests whose arguments do not fit yet, in arrival order. */
-  readonly #awaitingMemory = new Set<Pick<Arrival, 'routed' | 'done' | 'arrivedAt'>>();
+  readonly #indexGate: IndexGate;
+  /** Requests whose arguments do not fit yet. */
+  readonly #awaitingMemory: WaitQueue<Pick<Arrival, 'routed' | 'done' | 'arrivedAt'>>;
 
   constructor(deps: AdmissionDeps) {
+    const { clock } = deps.routing;
     this.#deps = deps;
+    this.#indexGate = new IndexGate(clock, deps.writeCredits, deps.metrics, {
+      execute: (routed, done) => this.#reserveMemory(routed, done),
+    });
+    this.#awaitingMemory = new WaitQueue(clock, INTERVAL_MS, () => this.#admitThoseThatFit());
+  }
+
+  execute(routed: Routed, done: Done): void {
+    this.#indexGate.execute(routed, done);
   }
 
   /**
@@ -355,7 +356,7 @@ export class AdmissionControl implements Router {
    * memory. So the arguments in flight have their own limit, except for those of long commands, which
    * reserve memory themselves.
    */
-  execute(routed: Routed, done: Done): void {
+  #reserveMemory(routed: Routed, done: Done): void {
     const { argumentCount, kind } = routed.work;
     const isLong = argumentCount > EVENT_LOOP_LIMITS.keys && kind !== 'group';
     const arrivedAt = this.#deps.routing.clock.monotonic();
@@ -395,11 +396,6 @@ export class AdmissionControl implements Router {
         if (this.#awaitingMemory.size > 0) routing.clock.defer(() => this.#admitThoseThatFit());
       });
     }
-    if (this.#awaitingMemory.size === 0) return;
-    this.#memoryCheck ??= routing.clock.after(INTERVAL_MS, () => {
-      this.#memoryCheck = null;
-      this.#admitThoseThatFit();
-    });
   }
 
   #admit(routed: Routed, arrivedAt: MonoMs, now: MonoMs, done: Done): void {

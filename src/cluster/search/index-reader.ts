@@ -7,6 +7,7 @@ import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { IndexOutcome, OperationOf, OperationResults } from '../../kv/operation.js';
 import type { Completed } from '../../kv/routing.js';
+import { QUERY_CANCELED } from '../../kv/search/query/search-scheduler.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import type { NodeId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
@@ -15,6 +16,7 @@ import type { OperationClient } from '../router/operation-client.js';
 import type { Routing } from '../router/routing-table.js';
 import { partition } from '../router/scatter-gather.js';
 import type { Routed } from '../router/types.js';
+import type { QueryCancellation } from './cancellation.js';
 import { type CatalogCache, isListed } from './catalog-cache.js';
 
 type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>;
@@ -36,6 +38,7 @@ export interface IndexReaderDeps {
   readonly routing: Pick<Routing, 'clock' | 'node' | 'route' | 'leader' | 'alive' | 'firstBuckets'>;
   readonly operations: Pick<OperationClient, 'sendToShard'>;
   readonly catalog: CatalogCache;
+  readonly cancellation: Pick<QueryCancellation, 'begin'>;
 }
 
 const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
@@ -77,34 +80,43 @@ export class IndexReader {
    * otherwise answer two parts at different moments, and could show half of one MULTI.
    *
    * @param onPart - Called as each part arrives, unless the result is settled. May throw.
-   * @throws {RkvError} The first error.
+   * @throws {RkvError} The first error, or `CANCELLED` if the client has left. The other parts then stop.
    */
   async readAll<Op extends IndexOperation>(
     operation: (buckets: BucketRange) => Op,
     settings: ReadSettings,
     onPart?: (part: ValueOf<Op>) => void,
   ): Promise<ValueOf<Op>[] | Restart> {
-    const ranges = partition(this.#deps.routing.firstBuckets(), ALL_BUCKETS);
+    const { routing, cancellation } = this.#deps;
+    const ranges = partition(routing.firstBuckets(), ALL_BUCKETS);
     const parts: ValueOf<Op>[] = [];
     let remaining = ranges.length;
-    const isSettled = (): boolean => remaining <= 0;
+    let received = 0;
+    let isSettled = false;
     return new Promise((resolve, reject) => {
+      const settle = (): void => {
+        if (!isSettled) end(remaining > 0);
+        isSettled = true;
+      };
+      const fail = (error: unknown): void => {
+        settle();
+        reject(error);
+      };
+      const { queryId, end } = cancellation.begin(settings.requester, () => fail(QUERY_CANCELED));
       for (const [i, buckets] of ranges.entries()) {
-        this.read(operation(buckets), settings, isSettled)
+        this.read({ ...operation(buckets), queryId }, settings, () => isSettled)
+          .finally(() => remaining--)
           .then((part) => {
-            if (isSettled()) return;
-            if (isRestart(part)) {
-              remaining = 0;
-              return resolve(part);
+            if (isSettled) return;
+            if (!isRestart(part)) {
+              onPart?.(part);
+              parts[i] = part;
+              if (++received < ranges.length) return;
             }
-            onPart?.(part);
-            parts[i] = part;
-            if (--remaining === 0) resolve(parts);
+            settle();
+            resolve(isRestart(part) ? part : parts);
           })
-          .catch((error) => {
-            remaining = 0;
-            reject(error);
-          });
+          .catch(fail);
       }
     });
   }

@@ -1,13 +1,16 @@
-/** Bounds the searches that a node gathers at once, and the memory of their parts. */
+/** Bounds the searches that a node gathers at once, their time, and the memory of their parts. */
 
+import { MAX_SEARCH_TIMEOUT_MS } from '../../api/search.js';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
+import type { MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
-import type { Search, SearchResult } from '../../kv/search/types.js';
+import { WaitQueue } from '../../common/wait-queue.js';
+import { QUERY_CANCELED } from '../../kv/search/query/search-scheduler.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
-import type { Routed } from '../router/types.js';
+import { isPatient, type Routed } from '../router/types.js';
+import { HALF_CLOSE_GRACE_MS } from './cancellation.js';
 
 /**
  * Each user has its own queues for each index. So searches that wait for a backfill delay only those
@@ -18,44 +21,102 @@ import type { Routed } from '../router/types.js';
 const QUEUES = {
   small: { permits: 256, maxWaiters: 4096 },
   large: { permits: 8, maxWaiters: 1024 },
-} satisfies Record<string, SemaphoreLimits>;
+};
+const REVIEW_INTERVAL_MS = 50;
 const MAX_SMALL_HITS = 128;
 
 /** For the parts of all searches, before `MemoryBudget.scaled`. */
 const MAX_GATHERED_BYTES = 256 * 1024 * 1024;
 /** A search may hold this much even if others have used up the memory. */
 const GUARANTEED_BYTES = 64 * 1024;
-/** The heap that a hit or one of its fields takes, without its bytes. */
-const OBJECT_BYTES = 96;
 
-const QUEUE_FULL = new RkvError(
+const TOO_MANY = new RkvError(
   'OVERLOADED',
   'too many searches of this index are queued; retry later',
 );
-const TIMED_OUT = new RkvError(
-  'TIMEOUT',
-  'the search timed out waiting for other searches of its index; retry with fewer at once',
-);
-const ADVICE = 'request fewer results with LIMIT, or fewer fields with RETURN';
+const ADVICE = 'narrow the query, lower LIMIT, or ask for fewer fields or groups';
 
-/** Estimates the memory of a result. It is more than the size of its reply. */
-function resultBytes({ hits }: SearchResult): number {
-  let bytes = 0;
-  for (const { key, sortKey, fields } of hits) {
-    bytes += OBJECT_BYTES + key.length + (typeof sortKey === 'string' ? sortKey.length : 0);
-    for (const field of fields) bytes += OBJECT_BYTES + field.length;
-  }
-  return bytes;
+/** Applies a query's TIMEOUT. It can raise the node's default, but not a deadline that the client has set. */
+export function withTimeout(routed: Routed, timeoutMs: number | null, now: MonoMs): Routed {
+  if (timeoutMs === null) return routed;
+  const client = routed.requester;
+  const latest = Math.max(routed.deadline, isPatient(client) ? now + MAX_SEARCH_TIMEOUT_MS : 0);
+  // The client is not patient any more, so no delay extends this deadline.
+  const requester = {
+    get hasLeft() {
+      return client?.hasLeft === true;
+    },
+  };
+  return { ...routed, deadline: Math.min(latest, now + timeoutMs) as MonoMs, requester };
 }
 
-type Queues = Record<keyof typeof QUEUES, Semaphore>;
+type Settings = Pick<Routed, 'deadline' | 'trace' | 'user' | 'requester'>;
+
+interface Waiter {
+  readonly settings: Settings;
+  readonly queuedAt: number;
+  readonly resolve: () => void;
+  readonly reject: (error: RkvError) => void;
+}
+
+/** Hands out permits in order. A search waits for half of its time at most, and so keeps enough to run. */
+class Queue {
+  readonly #clock: Clock;
+  readonly #maxWaiters: number;
+  readonly #waiting: WaitQueue<Waiter>;
+  #freePermits: number;
+
+  constructor(clock: Clock, { permits, maxWaiters }: typeof QUEUES.small) {
+    this.#clock = clock;
+    this.#maxWaiters = maxWaiters;
+    this.#freePermits = permits;
+    this.#waiting = new WaitQueue(clock, REVIEW_INTERVAL_MS, (now) => this.#review(now));
+  }
+
+  acquire(settings: Settings): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#freePermits > 0) {
+        this.#freePermits--;
+        resolve();
+      } else if (this.#waiting.size >= this.#maxWaiters) reject(TOO_MANY);
+      else {
+        settings.trace?.enter(Phase.admission);
+        this.#waiting.add({ settings, queuedAt: this.#clock.monotonic(), resolve, reject });
+      }
+    });
+  }
+
+  release(): void {
+    const [next] = this.#waiting;
+    if (next === undefined) this.#freePermits++;
+    else {
+      this.#waiting.delete(next);
+      next.resolve();
+    }
+  }
+
+  #review(now: number): void {
+    for (const waiter of this.#waiting) {
+      const { settings, queuedAt, reject } = waiter;
+      const hasLeft = settings.requester?.hasLeft && now >= queuedAt + HALF_CLOSE_GRACE_MS;
+      if (!hasLeft && now < (queuedAt + settings.deadline) / 2) continue;
+      this.#waiting.delete(waiter);
+      reject(hasLeft ? QUERY_CANCELED : TOO_MANY);
+    }
+  }
+}
+
+type Queues = Record<keyof typeof QUEUES, Queue>;
 
 /** One search's place among the running ones. */
 interface SearchPermit {
   /** The memory of the parts so far. */
   readonly bytes: number;
-  /** @throws {RkvError} `OVERLOADED` or `LIMIT` if there is no memory for the part. */
-  hold(part: SearchResult): void;
+  /**
+   * @param bytes - Negative to free memory.
+   * @throws {RkvError} `OVERLOADED` or `LIMIT` if there is no memory for a part of this size.
+   */
+  hold(bytes: number): void;
   /** Call exactly once. */
   release(): void;
 }
@@ -73,25 +134,15 @@ export class SearchLimits {
     this.#maxBytes = memory.scaled(MAX_GATHERED_BYTES);
   }
 
-  /** @throws {RkvError} `OVERLOADED` if the queue is full, or `TIMEOUT`. */
-  acquire(
-    index: IndexDefinition,
-    { knn, offset, limit }: Search,
-    { deadline, trace, user = '' }: Pick<Routed, 'deadline' | 'trace' | 'user'>,
-  ): Promise<SearchPermit> {
-    const queue = this.#queuesOf(index, user)[
-      (knn?.k ?? offset + limit) > MAX_SMALL_HITS ? 'large' : 'small'
-    ];
-    return new Promise((resolve, reject) => {
-      let isGranted = false;
-      const onAcquired = (): void => {
-        isGranted = true;
-        resolve(this.#newPermit(queue));
-      };
-      if (!queue.acquire({ deadline, onAcquired, onRejected: () => reject(TIMED_OUT) }))
-        reject(QUEUE_FULL);
-      else if (!isGranted) trace?.enter(Phase.admission);
-    });
+  /**
+   * @param hits - How many documents or rows the search may fetch from each shard.
+   * @throws {RkvError} `OVERLOADED` if the queue is too long, or `CANCELLED` if the client has left.
+   */
+  async acquire(index: IndexDefinition, hits: number, settings: Settings): Promise<SearchPermit> {
+    const queues = this.#queuesOf(index, settings.user ?? '');
+    const queue = hits > MAX_SMALL_HITS ? queues.large : queues.small;
+    await queue.acquire(settings);
+    return this.#newPermit(queue);
   }
 
   #queuesOf(index: IndexDefinition, user: string): Queues {
@@ -99,18 +150,17 @@ export class SearchLimits {
     this.#queues.set(index, byUser);
     let queues = byUser.get(user);
     if (queues === undefined) {
-      const now = () => this.#clock.monotonic();
-      queues = { small: new Semaphore(now, QUEUES.small), large: new Semaphore(now, QUEUES.large) };
+      const clock = this.#clock;
+      queues = { small: new Queue(clock, QUEUES.small), large: new Queue(clock, QUEUES.large) };
       byUser.set(user, queues);
     }
     return queues;
   }
 
-  #newPermit(queue: Semaphore): SearchPermit {
+  #newPermit(queue: Queue): SearchPermit {
     const permit = {
       bytes: 0,
-      hold: (part: SearchResult): void => {
-        const bytes = resultBytes(part);
+      hold: (bytes: number): void => {
         this.#reserve(bytes, permit.bytes + bytes);
         permit.bytes += bytes;
       },
@@ -125,7 +175,7 @@ export class SearchLimits {
 
   /** @param ownBytes - What the search would hold in total. */
   #reserve(bytes: number, ownBytes: number): void {
-    if (ownBytes <= GUARANTEED_BYTES) this.#memory.charge('searches', bytes);
+    if (bytes <= 0 || ownBytes <= GUARANTEED_BYTES) this.#memory.charge('searches', bytes);
     else if (ownBytes > this.#maxBytes) {
       const limit = `${this.#maxBytes} bytes on this node (see --memory)`;
       throw new RkvError('LIMIT', `the results of all shards exceed ${limit}; ${ADVICE}`);

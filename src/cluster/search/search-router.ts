@@ -12,11 +12,10 @@ import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { MAX_REPLY_BYTES } from '../../api/limits.js';
 import { errorReply, OK, type Reply, replyBytes, setReply } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
-import { type IndexStats, MAX_SEARCH_TIMEOUT_MS } from '../../api/search.js';
+import type { IndexStats } from '../../api/search.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { needsClusterVersion, type RkvError, toRkvError } from '../../common/errors.js';
 import type { StepRunner } from '../../common/steps.js';
-import type { MonoMs } from '../../common/time.js';
 import { type Access, run } from '../../kv/access/access.js';
 import { REDIS } from '../../kv/access/categories.js';
 import { aclCommands } from '../../kv/access/command-accesses.js';
@@ -37,17 +36,11 @@ import { infoReply, searchReply } from '../../kv/search/query/replies.js';
 import type { Search, SearchResult } from '../../kv/search/types.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
-import {
-  executeAsync,
-  isPatient,
-  type Routed,
-  type RoutedResponse,
-  type Router,
-} from '../router/types.js';
+import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';
 import type { CatalogVersion } from './catalog-cache.js';
 import { dropIndex } from './drop-index.js';
 import { IndexReader, type IndexReaderDeps, isRestart, type Restart } from './index-reader.js';
-import { SearchLimits } from './search-limits.js';
+import { SearchLimits, withTimeout } from './search-limits.js';
 
 interface Deps extends IndexReaderDeps {
   readonly router: Router;
@@ -121,6 +114,19 @@ const sumStats = (parts: readonly IndexStats[]): IndexStats =>
     readyBuckets: a.readyBuckets + b.readyBuckets,
     pendingKeys: a.pendingKeys + b.pendingKeys,
   }));
+
+/** The heap that a hit or one of its fields takes, without its bytes. */
+const OBJECT_BYTES = 96;
+
+/** Estimates the memory of a result. It is more than the size of its reply. */
+function resultBytes({ hits }: SearchResult): number {
+  let bytes = 0;
+  for (const { key, sortKey, fields } of hits) {
+    bytes += OBJECT_BYTES + key.length + (typeof sortKey === 'string' ? sortKey.length : 0);
+    for (const field of fields) bytes += OBJECT_BYTES + field.length;
+  }
+  return bytes;
+}
 
 function mergedReply(search: Search, parts: readonly SearchResult[]): Reply {
   const merged = mergeResults(search, parts);
@@ -285,22 +291,17 @@ export class SearchRouter implements Router {
   ): ReturnType<Query> {
     const { routing, scheduler } = this.#deps;
     const { user } = routed;
-    let settings = routed;
-    if (search.timeoutMs !== null) {
-      const now = routing.clock.monotonic();
-      // The node's default timeout can be raised, but a deadline that the client has set cannot.
-      const latest = isPatient(routed.requester)
-        ? Math.max(routed.deadline, now + MAX_SEARCH_TIMEOUT_MS)
-        : routed.deadline;
-      const deadline = Math.min(latest, now + search.timeoutMs);
-      settings = { ...routed, deadline: deadline as MonoMs, requester: undefined };
-    }
-    const permit = await this.#limits.acquire(index, search, settings);
+    const settings = withTimeout(routed, search.timeoutMs, routing.clock.monotonic());
+    const permit = await this.#limits.acquire(
+      index,
+      search.knn?.k ?? search.offset + search.limit,
+      settings,
+    );
     try {
       const parts = await this.#reader.readAll<OperationOf<'search'>>(
         (buckets) => ({ kind: 'search', index, catalogRevision, user, buckets, args }),
         settings,
-        permit.hold,
+        (part) => permit.hold(resultBytes(part)),
       );
       if (isRestart(parts)) return parts;
       if (permit.bytes <= MAX_UNSCHEDULED_RESULT_BYTES) return mergedReply(search, parts);

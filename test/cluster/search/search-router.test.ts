@@ -3,9 +3,11 @@
 import { describe, expect, it } from 'vitest';
 import { LEASE, LINEARIZABLE } from '../../../src/api/request.js';
 import type { IndexStats } from '../../../src/api/search.js';
+import type { Messenger } from '../../../src/cluster/peers/messenger.js';
 import type { RangeOperation } from '../../../src/cluster/router/operation-client.js';
 import type { ShardResponse } from '../../../src/cluster/router/shard-request.js';
 import { executeAsync, type Routed } from '../../../src/cluster/router/types.js';
+import { QueryCancellation } from '../../../src/cluster/search/cancellation.js';
 import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
 import { SearchRouter } from '../../../src/cluster/search/search-router.js';
 import { RkvError } from '../../../src/common/errors.js';
@@ -50,6 +52,7 @@ function setup(memory = new MemoryBudget()) {
     version: 14,
     requests: [] as Routed[],
     sent: [] as Routed<Work>[],
+    canceled: [] as [node: number, queryId: string][],
     shard: (work: Work): Answer => found(`order:${work.buckets.first}`),
     catalogShard: (routed: Routed) => keyspace.execute(routed.work),
   };
@@ -60,7 +63,14 @@ function setup(memory = new MemoryBudget()) {
     },
   };
   const version = { known: () => state.version, fetch: async () => state.version };
+  const define = () => async (node: number, id: string) => void state.canceled.push([node, id]);
   const router = new SearchRouter({
+    cancellation: new QueryCancellation({
+      clock,
+      messenger: { node: nodeId(1), define: define as Messenger['define'] },
+      searchScheduler: { cancel: () => undefined },
+      livePeers: () => [nodeId(2)],
+    }),
     router: inner,
     catalog: new CatalogCache(inner, clock, version),
     scheduler: new RequestScheduler(clock),
@@ -134,6 +144,39 @@ describe('a search', () => {
     state.sent.length = 0;
     expect(await run(SEARCH)).toBe('FULL no space');
     expect(state.sent).toHaveLength(3);
+  });
+
+  it.each(['', ' TIMEOUT 900'])(
+    'stops on every node once its client has left%s',
+    async (option) => {
+      const { run, start, state } = setup();
+      await run(SEARCH);
+      state.canceled = [];
+      state.shard = () => new Promise(() => undefined);
+      void start(SEARCH, { requester: { hasLeft: false } });
+      const requester = { hasLeft: true };
+      expect(await run(SEARCH + option, { requester })).toMatch(/^CANCELLED/);
+      const { queryId } = state.sent.findLast((each) => each.requester?.hasLeft)?.work ?? {};
+      expect(state.canceled).toEqual([1, 2].map((node) => [node, queryId]));
+    },
+  );
+
+  it('stops its other parts once one has failed, and nothing after a success', async () => {
+    const { run, state } = setup();
+    await run(SEARCH);
+    expect(state.canceled).toEqual([]);
+    state.shard = ({ buckets }) =>
+      buckets.first === 0 ? new RkvError('OVERLOADED', 'busy') : new Promise(() => undefined);
+    expect(await run(SEARCH)).toBe('OVERLOADED busy');
+    expect(state.canceled).toHaveLength(2);
+  });
+
+  it('is refused once it has queued for half of its time', async () => {
+    const { run, start, state } = setup();
+    await run(SEARCH);
+    state.shard = () => new Promise(() => undefined);
+    for (let i = 0; i < 256; i++) void start(SEARCH);
+    expect(await run(SEARCH)).toMatch(/^OVERLOADED/);
   });
 
   it("does not queue behind another user's", async () => {

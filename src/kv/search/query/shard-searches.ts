@@ -8,7 +8,6 @@
 import { type Clock, pollUntil } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
 import type { MonoMs } from '../../../common/time.js';
-import type { MemoryBudget } from '../../../memory/budget.js';
 import { contains } from '../../../shard/descriptor.js';
 import { StoreFailed } from '../../../storage/engine/ordered-store.js';
 import type { Row } from '../../../storage/store/index/encoding.js';
@@ -37,13 +36,16 @@ import { parseSearch } from '../language/search-args.js';
 import type { Search } from '../types.js';
 import { executeSearch } from './execute.js';
 import { findOpenTransactions, includeOutcomes } from './open-transactions.js';
-import { type SearchBudget, SearchScheduler } from './search-budget.js';
+import type { SearchBudget } from './search-budget.js';
+import type { SearchScheduler } from './search-scheduler.js';
 import { LOG_TIME_BEHIND, NEEDS_BROAD_VIEW, ShardIndexSource } from './shard-source.js';
 
 export type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>;
 
 /** How long a replica waits for its indexer, before the router may try another replica. */
 const READY_WAIT_MS = 250;
+/** How long FT.INFO may take for exact numbers. After that, it answers from the counters. */
+const EXACT_INFO_MS = 1000;
 
 /**
  * The time limit of a query while the disk is nearly full. An open view keeps compaction from freeing
@@ -75,31 +77,38 @@ export class ShardSearches {
   constructor(
     indexes: IndexStore,
     clock: Clock,
-    memory: MemoryBudget,
+    scheduler: SearchScheduler,
     onBug: (error: unknown) => void,
   ) {
     this.#indexes = indexes;
     this.#clock = clock;
-    this.#scheduler = new SearchScheduler(clock, memory);
+    this.#scheduler = scheduler;
     this.#onBug = onBug;
   }
 
   /** Rejects only if another replica may do better: after a failed read, or if this one was replaced. */
   async read(shard: AppliedState, operation: IndexOperation, time: ReadTime): Promise<ReadResult> {
     const { state } = shard;
-    const { index, buckets, user = '' } = operation;
+    const { index, buckets, queryId, user = '' } = operation;
+    const isInfo = operation.kind === 'index-info';
     try {
       const refusal =
         contains(buckets, CATALOG_KEY.bucket) && (await checkCatalog(shard, operation));
       if (refusal) return refusal;
       const search =
         operation.kind === 'search' ? parseSearch(schemaOf(index), operation.args) : null;
-      const timeoutAt = this.#clock.monotonic() + (search?.timeoutMs ?? Infinity);
-      const deadline = Math.min(time.deadline ?? Infinity, timeoutAt) as MonoMs;
+      const now = this.#clock.monotonic();
+      const restMs = (time.deadline ?? Infinity) - now;
+      const allowedMs = isInfo
+        ? Math.min(restMs / 2, EXACT_INFO_MS)
+        : Math.min(restMs, search?.timeoutMs ?? Infinity);
+      // FT.INFO does not queue behind its user's queries. No user name has a space.
+      const group = isInfo ? `${user} info` : user;
+      const ticket = { queryId, group, deadline: (now + allowedMs) as MonoMs };
       if (!this.#indexes.definitions.has(index.id)) this.#indexes.onUnknownIndex?.();
       const isReady = () => this.#indexes.isReady(state, index.id, buckets);
       if (!isReady()) await this.#indexes.waitUntil(isReady, READY_WAIT_MS);
-      return await this.#scheduler.run(user, deadline, (budget) =>
+      return await this.#scheduler.run(ticket, (budget) =>
         this.#readView(shard, operation, search, time, budget, 'ordinary').catch((error) => {
           if (error !== NEEDS_BROAD_VIEW) throw error;
           return this.#readView(shard, operation, search, time, budget, 'broad');
@@ -186,7 +195,9 @@ export class ShardSearches {
     // Damage has been reported where it was found, and the replica is being quarantined.
     if (shard.state.detached || (error instanceof RkvError && error.code === 'CORRUPT'))
       throw REPLACED;
-    if (error === INDEX_CHANGED) return this.#notReady(shard, operation);
+    const isBusy = error instanceof RkvError && ['TIMEOUT', 'OVERLOADED'].includes(error.code);
+    if (error === INDEX_CHANGED || (isBusy && operation.kind === 'index-info'))
+      return this.#notReady(shard, operation);
     if (error instanceof RkvError)
       return answer(operation, { outcome: 'failed', code: error.code, message: error.message });
     if (error instanceof CommandError) {

@@ -131,13 +131,21 @@ export class IndexStore {
     return bytes;
   }
 
-  /** The segments with so many marked keys that their writers should slow down. */
-  get backlogged(): SegmentKeys[] {
+  /** The work that waits for the indexer in each segment, and a count that rises whenever it does some. */
+  get backlogs(): (Pick<SegmentKeys, 'indexId' | 'storagePrefix'> & {
+    bytes: number;
+    indexedKeys: number;
+  })[] {
     // Marks then wait for disk space, and the writes that remain are needed to free it.
     if (this.isDiskLow) return [];
-    const isBehind = ({ backlogBytes, unloaded }: Segment): boolean =>
-      backlogBytes > this.limits.delayWritesBytes || unloaded?.hasOverflowed === true;
-    return this.#table.all.filter(isBehind).map(({ keys }) => keys);
+    return this.#table.all.map(
+      ({ keys: { indexId, storagePrefix }, backlogBytes, indexedKeys }) => ({
+        indexId,
+        storagePrefix,
+        bytes: backlogBytes,
+        indexedKeys,
+      }),
+    );
   }
 
   /** Calls `listener` after each of the indexer's steps. */

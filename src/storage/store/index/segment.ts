@@ -85,6 +85,7 @@ export class Segment {
   /** The `markMemory` and the `documentWeight` of `marks`. */
   markBytes = 0;
   #markWeight = 0;
+  indexedKeys = 0;
   /** The average size of a document's postings. */
   postingBytesPerDocument = 0;
   /** Set if the store may have markers that `marks` lacks. Queries wait until the indexer has loaded them. */
@@ -156,7 +157,10 @@ export class Segment {
   /** Adds a mark, or replaces the key's earlier one. It goes last, so that hot keys cannot starve the others. */
   setMark(mark: Mark): void {
     const earlier = this.marks.get(mark.key);
-    if (earlier !== undefined) this.deleteMark(earlier);
+    if (earlier !== undefined) {
+      this.deleteMark(earlier);
+      this.indexedKeys--;
+    }
     this.markBytes += markMemory(mark.key);
     (this.markCounts[mark.bucket] as number)++;
     this.#markWeight += documentWeight(mark.meta);
@@ -171,6 +175,7 @@ export class Segment {
   deleteMark(mark: Mark): void {
     if (!this.isLatest(mark)) return;
     this.marks.delete(mark.key);
+    this.indexedKeys++;
     this.markBytes -= markMemory(mark.key);
     (this.markCounts[mark.bucket] as number)--;
     this.#markWeight -= documentWeight(mark.meta);

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { MonoMs } from '../../../../src/common/time.js';
 import { candidateRows } from '../../../../src/kv/search/query/candidates.js';
-import { SearchScheduler } from '../../../../src/kv/search/query/search-budget.js';
+import { SearchScheduler } from '../../../../src/kv/search/query/search-scheduler.js';
 import type { Clause } from '../../../../src/kv/search/types.js';
 import { MemoryBudget } from '../../../../src/memory/budget.js';
 import { updateCollection } from '../../../storage/store/collection-helpers.js';
@@ -20,7 +20,7 @@ async function indexed(count: number, termsOf: (i: number) => string[], keyBytes
   await settle(state);
   const scheduler = new SearchScheduler(testClock(), new MemoryBudget());
   return (...clauses: Clause[]) =>
-    scheduler.run('', Infinity as MonoMs, async (budget) => {
+    scheduler.run({ group: '', deadline: Infinity as MonoMs }, async (budget) => {
       const view = openView(state, shard);
       const fullScan = vi.spyOn(view, 'rows');
       const ids: number[] = [];

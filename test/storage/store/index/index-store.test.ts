@@ -216,10 +216,10 @@ describe('an index', () => {
     analyzer.onRead = () => analysis.opened;
     for (const key of keysUpTo(10)) await updateCollection(shard, key, words);
     await state.flush();
-    expect(state.indexes.backlogged).toHaveLength(1);
+    expect(state.indexes.backlogs[0]?.bytes).toBeGreaterThan(50_000);
     analysis.open();
     await settle(state);
-    expect(state.indexes.backlogged).toEqual([]);
+    expect(state.indexes.backlogs[0]?.bytes).toBe(0);
   });
 
   it('counts the markers of a changed key toward the size of the next flush', async () => {
