@@ -1,3 +1,4 @@
+// @ts-check
 // Loads a CommonJS bundle through V8's code cache. `module.enableCompileCache` needs Node 22.1, and
 // omits the functions that are compiled on first use, which are most of them.
 const fs = require('node:fs');
@@ -11,10 +12,15 @@ const CHECKSUM_BYTES = 4;
 /** Windows has no user IDs or modes. The cache is in the user's profile, which is private. */
 const IS_WINDOWS = process.platform === 'win32';
 
-/** The cache is executable code, so no other user may be able to change it. */
+/**
+ * The cache is executable code, so no other user may be able to change it.
+ *
+ * @param {import('node:fs').Stats} stats
+ */
 const isPrivate = ({ uid, mode }) =>
-  IS_WINDOWS || (uid === process.geteuid() && (mode & 0o022) === 0);
+  IS_WINDOWS || (uid === process.geteuid?.() && (mode & 0o022) === 0);
 
+/** @type {(file: string, seed: number) => Buffer | undefined} */
 function readCache(file, seed) {
   let fd;
   try {
@@ -32,15 +38,20 @@ function readCache(file, seed) {
   }
 }
 
-/** Refuses to build on another user's directory: under sudo, HOME may still be the caller's. */
+/**
+ * Refuses to build on another user's directory: under sudo, HOME may still be the caller's.
+ *
+ * @type {(dir: string) => boolean}
+ */
 function ensureOwnDirectory(dir) {
   const stats = fs.statSync(dir, { throwIfNoEntry: false });
-  if (stats !== undefined) return IS_WINDOWS || stats.uid === process.geteuid();
+  if (stats !== undefined) return IS_WINDOWS || stats.uid === process.geteuid?.();
   if (!ensureOwnDirectory(dirname(dir))) return false;
   fs.mkdirSync(dir, 0o700);
   return true;
 }
 
+/** @type {(file: string, seed: number, script: import('node:vm').Script) => void} */
 function writeCache(file, seed, script) {
   const temporary = `${file}.${process.pid}`;
   try {
@@ -66,6 +77,8 @@ function writeCache(file, seed, script) {
  * Runs the CommonJS file `filename`, which must not use `import()`. An unusable `cacheFile` is
  * ignored.
  *
+ * @param {string} filename
+ * @param {string} cacheFile
  * @returns The module's `exports`, and `save`, which replaces an unusable cache with everything
  *   compiled so far. It never throws.
  */
@@ -77,6 +90,7 @@ exports.loadCached = (filename, cacheFile) => {
   const cachedData = readCache(cacheFile, seed);
   const wrapped = `(function (module, require, __filename, __dirname) {${source}\n})`;
   const script = new Script(wrapped, { filename, cachedData });
+  /** @type {{ exports: any }} */
   const module = { exports: {} };
   script.runInThisContext()(module, createRequire(filename), filename, dirname(filename));
   const isCurrent = cachedData !== undefined && !script.cachedDataRejected;

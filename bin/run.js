@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+// @ts-check
 // Entry point of the built package.
 //
 // `serve` re-executes itself if UV_THREADPOOL_SIZE is unset, because libuv reads it before any
@@ -16,7 +17,7 @@ const { constants, homedir, userInfo } = require('node:os');
 // Linux drops a signal that PID 1, as in a container, has no handler for. So imitate the default
 // action whenever the command has no handler of its own, such as while its modules are loading.
 if (process.pid === 1) {
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);
     });
