@@ -67,8 +67,9 @@ export const rawCall = <Shape = number>(
 
 function toValue(reply: ItemReply | null, keep: Keep) {
   if (reply === null) return null;
-  const [value, revision, expiresAt] = reply;
-  return { value: keep(value), revision, expiresAt };
+  const [value, revision, expiresAt, type] = reply;
+  const stored = { value: keep(value), revision, expiresAt };
+  return type === undefined ? stored : { ...stored, type };
 }
 
 export const getCall = (key: Uint8Array) => ({ name: 'rkv.get', args: [key], decode: toValue });

@@ -10,6 +10,8 @@ export interface StoredValue {
   readonly revision: number;
   /** Unix milliseconds, or null if the key does not expire. */
   readonly expiresAt: number | null;
+  /** `ReJSON-RL` if `value` is the text of a JSON document. */
+  readonly type?: string;
 }
 
 export interface KeyedValue extends StoredValue {
@@ -46,6 +48,7 @@ export function formatTimestamp(epochMs: number | null): string | null {
 export const valueJson = (key: Uint8Array, value: StoredValue): Record<string, unknown> => ({
   ...bytesField('key', key),
   ...bytesField('value', value.value),
+  ...(value.type !== undefined && value.type !== 'string' && { type: value.type }),
   revision: value.revision,
   expiresAt: formatTimestamp(value.expiresAt),
 });

@@ -135,8 +135,13 @@ export const toRecorded = <Kind extends Result>(result: Kind): Recorded<Kind> =>
 export const fromRecorded = <Kind extends Result>(recorded: Recorded<Kind>): Kind | SingleResult =>
   isResult(recorded) ? recorded : { reply: recorded };
 
-/** The reply of RKV.GET for an existing key. `expiresAt` is a Unix time in milliseconds. */
-export type ItemReply = readonly [value: Uint8Array, revision: number, expiresAt: number | null];
+/** The reply of RKV.GET for an existing key. `expiresAt` is a Unix time in milliseconds. A string has no `type`. */
+export type ItemReply = readonly [
+  value: Uint8Array,
+  revision: number,
+  expiresAt: number | null,
+  type?: string,
+];
 /** The reply of RKV.SET and RKV.DEL. `applied` is 0 or 1. */
 export type WriteReply = readonly [applied: number, revision: number, previous: Uint8Array | null];
 export type ScanItem<Value = Uint8Array> = readonly [

@@ -245,7 +245,7 @@ export class Client {
   /**
    * Returns a key's value, revision and expiry, or null if the key does not exist.
    *
-   * @throws {RkvError} `WRONG_TYPE` if the key does not hold a string.
+   * @throws {RkvError} `WRONG_TYPE` if the key holds neither a string nor a JSON document.
    */
   async get(key: Bytes, options: CallOptions = {}): Promise<Value | null> {
     return this.#run(getCall(toBytes(key)), options);
@@ -296,7 +296,7 @@ export class Client {
   /**
    * Reads keys atomically. Returns the values in argument order, with null for missing keys.
    *
-   * @throws {RkvError} `WRONG_TYPE` if a key does not hold a string.
+   * @throws {RkvError} `WRONG_TYPE` if a key holds neither a string nor a JSON document.
    */
   async mget(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Value | null)[]> {
     if (keys.length === 0) return [];

@@ -226,7 +226,8 @@ class OptimisticTransaction implements Transaction {
     const key = fromByteKey(name);
     try {
       const stored = await this.#client.get(key, this.#options);
-      return stored && { ...stored, key, type: 'string' };
+      if (stored?.type === undefined) return stored && { ...stored, key, type: 'string' };
+      return { ...stored, key, value: Buffer.alloc(0), type: stored.type };
     } catch (error) {
       if (!(error instanceof RkvError && error.code === 'WRONG_TYPE')) throw error;
       const onlyKey = { from: key, to: fromByteKey(`${name}\0`) };

@@ -108,6 +108,8 @@ export interface Value {
   readonly revision: number;
   /** Expiry in Unix milliseconds, or null if the key does not expire. */
   readonly expiresAt: number | null;
+  /** `ReJSON-RL` if `value` is the text of a JSON document. `get` omits it for a string. */
+  readonly type?: string;
 }
 
 /** One item of a scan. */

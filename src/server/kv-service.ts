@@ -124,7 +124,7 @@ export class KvService {
     this.#router.abandon?.(requester);
   }
 
-  /** @throws {RkvError} `NOT_FOUND`, or `WRONG_TYPE` if the key does not hold a string. */
+  /** @throws {RkvError} `NOT_FOUND`, or `WRONG_TYPE` if the key holds neither a string nor a JSON document. */
   async get(context: CallContext, key: Uint8Array): Promise<StoredValue> {
     const stored = await this.#run(context, getCall(key));
     if (stored === null) throw new RkvError('NOT_FOUND', 'the key does not exist');

@@ -68,6 +68,25 @@ it('prints a document with rkv get, but no collection', async () => {
   expect(await target.rkv('get', 'set')).toMatchObject({ code: 1, stdout: '' });
 });
 
+it('answers a get of a document with its text and type, but not in a transaction', async () => {
+  const { client } = source;
+  const document = { type: 'ReJSON-RL', value: Buffer.from(EXACT), expiresAt: EXPIRY };
+  expect(await client.get('exact')).toMatchObject(document);
+  expect(await client.mget(['exact', 'missing'])).toMatchObject([document, null]);
+  const { nodes } = await client.admin.status();
+  const response = await fetch(`http://${nodes[0]!.addresses.http}/v1/kv/exact`);
+  expect(Object.fromEntries(response.headers)).toMatchObject({
+    'content-type': expect.stringContaining('application/json'),
+    'rkv-type': 'ReJSON-RL',
+  });
+  expect(await response.text()).toBe(EXACT);
+  const refusal = { code: 'WRONG_TYPE' };
+  await expect(client.call('GET', ['exact'])).rejects.toMatchObject(refusal);
+  await expect(client.transaction((tx) => tx.get('exact'))).rejects.toMatchObject(refusal);
+  const success = [{ op: 'get', key: 'exact' }] as const;
+  await expect(client.txn({ success })).rejects.toMatchObject(refusal);
+});
+
 it.each(['ndjson', 'rdb'])('exports and imports %s', async (format) => {
   await target.client.set('exact', 'replaced');
   await succeed(source, 'export', '--format', format, `all.${format}`);

@@ -17,8 +17,8 @@ import { type Access, run } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
 import { BYTES_PER_STEP } from '../handler/budget.js';
 import { mapToReplies } from '../handler/bulk.js';
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../handler/errors.js';
-import { STRING, type Txn } from '../handler/txn.js';
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE } from '../handler/errors.js';
+import { JSON_DOCUMENT, STRING, type Txn } from '../handler/txn.js';
 import { arg, int64Arg, optionToken, unlessInvalid } from './args.js';
 import { positiveExpiry } from './expiry.js';
 import { boundArg } from './keyspace.js';
@@ -94,7 +94,14 @@ const commandStep =
   };
 
 function parseOperation(keyword: string, args: Args): Step<Reply> {
-  if (keyword === 'GET') return commandStep('rkv.get', args);
+  if (keyword === 'GET') {
+    const get = commandStep('rkv.get', args);
+    return (txn) => {
+      // PUT could write the text back only as a string.
+      if (txn.key(arg(args, 0)).type === JSON_DOCUMENT) throw WRONG_TYPE;
+      return get(txn);
+    };
+  }
   if (keyword === 'DELETE') return commandStep('del', args);
   if (keyword === 'INCREMENT') return commandStep('incrby', args);
   const ttlMs = int64Arg(args, 2);

@@ -188,7 +188,7 @@ function parseGetOptions(args: Args) {
   return { format, pathArgs: pathArgs.length === 0 ? [LEGACY_ROOT] : pathArgs };
 }
 
-function get(txn: Txn, args: Args): Reply {
+export function get(txn: Txn, args: Args): Reply {
   const { format, pathArgs } = parseGetOptions(args);
   const paths = pathArgs.map((each) => parsePath(each, txn));
   const root = readDocument(txn, txn.key(arg(args, 0)));

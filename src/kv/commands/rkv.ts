@@ -1,22 +1,28 @@
 /** String commands that expose revisions. The TypeScript, gRPC and HTTP APIs are built on them. */
 
 import { READ_ONLY_TXN, TXN } from '../../api/conditional-txn.js';
-import type { ItemReply, WriteReply } from '../../api/reply.js';
+import type { ItemReply, Reply, WriteReply } from '../../api/reply.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { SYNTAX_ERROR } from '../handler/errors.js';
-import { type Key, STRING, type Txn } from '../handler/txn.js';
+import { JSON_DOCUMENT, type Key, STRING, type Txn, TYPE_NAMES } from '../handler/txn.js';
 import { arg, optionToken } from './args.js';
 import { txnCommand } from './conditional-txn.js';
 import { toUnixTime } from './expiry.js';
+import { get as jsonGet } from './json.js';
 import { deleteAndNotify } from './notify.js';
 import { type CommandSpec, KEY_SPECS, oneKey, rkvCommand } from './spec.js';
 import { meetsCondition, setWithOptions } from './strings.js';
 
-const itemReply = (txn: Txn, key: Key): ItemReply => [
-  key.value(),
-  key.revision,
-  key.expiresAt === null ? null : toUnixTime(txn, key.expiresAt),
-];
+/** Reads a string, or the text of a JSON document. */
+function itemReply(txn: Txn, name: Uint8Array): ItemReply | null {
+  const key = txn.key(name);
+  const isDocument = key.type === JSON_DOCUMENT;
+  if (!isDocument && !key.holds(STRING)) return null;
+  const expiresAt = key.expiresAt === null ? null : toUnixTime(txn, key.expiresAt);
+  return isDocument
+    ? [jsonGet(txn, [name]) as Uint8Array, key.revision, expiresAt, TYPE_NAMES[JSON_DOCUMENT]!]
+    : [key.value(), key.revision, expiresAt];
+}
 
 const writeReply = (applied: boolean, key: Key, previous: Uint8Array | null = null): WriteReply => [
   Number(applied),
@@ -32,11 +38,9 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
     keys: KEY_SPECS.READ,
     usage: 'key',
     complexity: 'O(1)',
-    summary: 'Returns the value, revision and expiry (Unix time in milliseconds) of a key.',
-    handler(txn, args) {
-      const key = txn.key(arg(args, 0));
-      return key.holds(STRING) ? itemReply(txn, key) : null;
-    },
+    summary:
+      'Returns the value, revision and expiry (Unix time in milliseconds) of a string. For a JSON document, also its type.',
+    handler: (txn, args) => itemReply(txn, arg(args, 0)) as Reply,
   },
   {
     name: 'rkv.mget',
@@ -46,11 +50,7 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
     usage: 'key [key ...]',
     complexity: 'O(N) with N keys',
     summary: 'Like RKV.GET for several keys.',
-    handler: (txn, args) =>
-      mapToReplies(txn, args, (name) => {
-        const key = txn.key(name);
-        return key.holds(STRING) ? itemReply(txn, key) : null;
-      }),
+    handler: (txn, args) => mapToReplies(txn, args, (name) => itemReply(txn, name) as Reply),
   },
   {
     name: 'rkv.set',

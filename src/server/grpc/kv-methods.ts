@@ -129,10 +129,11 @@ function toCondition({ ifAbsent, ifPresent, ifRevision }: rkv.v1.PutRequest) {
   throw new RkvError('USAGE', 'set at most one of if_absent, if_present and if_revision');
 }
 
-const toItem = ({ value, revision, expiresAt }: StoredValue) => ({
+const toItem = ({ value, revision, expiresAt, type }: StoredValue) => ({
   value,
   revision,
   expiresAtMs: expiresAt,
+  ...(type !== undefined && { type }),
 });
 
 const nonEmpty = (bytes?: Uint8Array | null) => (bytes?.length ? bytes : undefined);

@@ -57,6 +57,7 @@ const ReadQuery = strict({
 const KeyParams = Type.Object({
   key: Type.String({ description: 'Percent-encoded bytes. May contain slashes.' }),
 });
+const JSON_TEXT = 'application/json';
 const KEY_QUERY = { key: optionalText('The key, if the path has none. Safe behind any proxy.') };
 const IF_MATCH = { 'if-match': optionalText("The key's expected ETag, or * if it must exist.") };
 const IDEMPOTENCY_KEY = {
@@ -76,7 +77,7 @@ const Item = Type.Object({
   ...KEY,
   ...VALUE,
   value: Type.Optional(nullable(Type.String())),
-  type: optionalText('The Redis type of a key that is not a string. Its value is null.'),
+  type: optionalText('The Redis type of a key that is not a string. In a scan, its value is null.'),
   revision: Type.Optional(Type.Integer()),
   expiresAt: Type.Optional(nullable(Type.String({ description: 'RFC 3339, in UTC.' }))),
   found: optionalFlag('False for a missing key; otherwise absent.'),
@@ -148,26 +149,35 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     schema: {
       ...ONE_KEY,
       operationId: 'get',
-      summary: 'Get a value. ETag holds its revision, and Rkv-Expires-At its expiry.',
+      summary:
+        'Get a value. ETag holds its revision, and Rkv-Expires-At its expiry. A JSON document has Rkv-Type.',
       querystring: strict({ ...KEY_QUERY, ...ReadQuery.properties }),
       headers: Type.Object({
         ...IF_MATCH,
         'if-none-match': optionalText('Respond with 304 if the key has one of these ETags.'),
       }),
-      response: responses({ content: { [OCTET_STREAM]: { schema: RawValue } } }),
+      response: responses({
+        content: { [OCTET_STREAM]: { schema: RawValue }, [JSON_TEXT]: { schema: {} } },
+      }),
     },
     async handler(request, reply) {
-      const { value, revision, expiresAt } = await kv.get(context(request), requestKey(request));
+      const { value, revision, expiresAt, type } = await kv.get(
+        context(request),
+        requestKey(request),
+      );
       const { 'if-match': ifMatch = '*', 'if-none-match': ifNoneMatch = '' } = request.headers;
       if (!matchesRevision(ifMatch, revision)) {
         throw new RkvError('CONDITION_FALSE', `the key has revision ${revision}`);
       }
       reply.header('etag', `"${revision}"`).header('cache-control', 'no-store');
       if (expiresAt !== null) reply.header('rkv-expires-at', formatTimestamp(expiresAt));
+      if (type !== undefined) reply.header('rkv-type', type);
       if (matchesRevision(ifNoneMatch.replaceAll('W/', ''), revision))
         return reply.code(304).send();
       // A browser must never render a stored value as a page of this origin.
-      reply.type(OCTET_STREAM).header('x-content-type-options', 'nosniff');
+      reply
+        .type(type === undefined ? OCTET_STREAM : JSON_TEXT)
+        .header('x-content-type-options', 'nosniff');
       return asBuffer(value);
     },
   });
