@@ -1,17 +1,17 @@
 import { Args, Flags } from '@oclif/core';
-import { ClusterCommand } from '../../src/cli/cluster-command.js';
+import { ClusterCommand, NODE_OR_LEADER } from '../../src/cli/cluster-command.js';
 
 export default class ClusterKill extends ClusterCommand<typeof ClusterKill> {
   static override summary = 'Send a signal to a node of a local cluster';
   static override description =
     'A killed node stays down until "cluster restart NODE", unless you pass --respawn.';
   static override examples = [
-    '<%= config.bin %> cluster kill 2',
+    '<%= config.bin %> cluster kill leader',
     '<%= config.bin %> cluster kill 2 --signal TERM --respawn',
   ];
 
   static override args = {
-    node: Args.string({ description: 'Node ID', required: true }),
+    node: Args.string({ description: NODE_OR_LEADER, required: true }),
   };
   static override flags = {
     signal: Flags.string({ description: 'Signal to send', default: 'KILL' }),
@@ -22,13 +22,14 @@ export default class ClusterKill extends ClusterCommand<typeof ClusterKill> {
 
   async run(): Promise<void> {
     const { callSupervisor, parseSignal } = await import('../../src/launcher/operations.js');
-    const { signal, respawn } = this.flags;
-    const node = this.parseNodeId(this.args.node);
+    const { respawn } = this.flags;
+    const signal = parseSignal(this.flags.signal);
+    const node = await this.resolveNode(this.args.node);
     await this.printView(
       await callSupervisor(this.cluster, {
         op: 'kill',
         node,
-        signal: parseSignal(signal),
+        signal,
         respawn,
       }),
     );

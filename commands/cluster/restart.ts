@@ -1,5 +1,6 @@
+import { Args } from '@oclif/core';
 import { durationFlag } from '../../src/cli/client-command.js';
-import { ClusterCommand, nodeArg } from '../../src/cli/cluster-command.js';
+import { ClusterCommand, NODE_OR_LEADER } from '../../src/cli/cluster-command.js';
 
 export default class ClusterRestart extends ClusterCommand<typeof ClusterRestart> {
   static override summary = 'Restart one node or all nodes of a local cluster';
@@ -11,7 +12,7 @@ export default class ClusterRestart extends ClusterCommand<typeof ClusterRestart
     '<%= config.bin %> cluster restart 2',
   ];
 
-  static override args = { node: nodeArg };
+  static override args = { node: Args.string({ description: NODE_OR_LEADER }) };
   static override flags = {
     timeout: durationFlag({
       description: 'Timeout for the entire restart',
@@ -23,7 +24,7 @@ export default class ClusterRestart extends ClusterCommand<typeof ClusterRestart
   async run(): Promise<void> {
     const { callSupervisor } = await import('../../src/launcher/operations.js');
     const { node } = this.args;
-    const id = node === undefined ? null : this.parseNodeId(node);
+    const id = node === undefined ? null : await this.resolveNode(node);
     const view = await callSupervisor(this.cluster, {
       op: 'restart',
       node: id,

@@ -2,7 +2,10 @@
 
 import { join } from 'node:path';
 import { Args, type Command, Flags } from '@oclif/core';
+import type { ClusterStatus } from '../api/status.js';
+import { sleep, systemClock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
+import { minBy } from '../common/ranking.js';
 import { fetchStatus } from '../launcher/endpoints.js';
 import { DEFAULT_CLUSTER, rkvHome, validateClusterName } from '../launcher/home.js';
 import type { ClusterRef } from '../launcher/operations.js';
@@ -46,8 +49,25 @@ export const startFlags = {
 
 export const nodeArg = Args.string({ description: 'Node ID' });
 
+export const NODE_OR_LEADER = 'Node ID, or "leader" for the node that leads the most shards';
+
 /** Short, because the status request only feeds an optional warning. */
 const STATUS_TIMEOUT_MS = 2000;
+
+const ELECTION_WAIT_MS = 10_000;
+const ELECTION_POLL_MS = 100;
+
+async function fetchClusterStatus(
+  { nodes, ...files }: ClusterView,
+  timeoutMs = ELECTION_WAIT_MS,
+): Promise<ClusterStatus> {
+  const endpoints = nodes.flatMap(({ state, addresses: { grpc } }) =>
+    state === 'up' && grpc !== null ? [grpc] : [],
+  );
+  if (endpoints.length === 0)
+    throw new RkvError('UNREACHABLE', 'no node is running', { hint: 'rkv cluster restart' });
+  return fetchStatus({ endpoints, ...(await readClientFiles(files)), timeoutMs });
+}
 
 export abstract class ClusterCommand<T extends typeof Command> extends BaseCommand<T> {
   static override baseFlags = { ...BaseCommand.baseFlags, name: nameFlag };
@@ -65,18 +85,35 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
     throw new RkvError('USAGE', `invalid node ID '${arg}': expected a number`);
   }
 
+  /** Like `parseNodeId`, but also accepts 'leader'. Waits for an election that is under way. */
+  protected async resolveNode(arg: string): Promise<number> {
+    if (arg !== 'leader') return this.parseNodeId(arg);
+    const { callSupervisor } = await import('../launcher/operations.js');
+    const deadline = performance.now() + ELECTION_WAIT_MS;
+    do {
+      const view = await callSupervisor(this.cluster, { op: 'status' });
+      const { shards } = await fetchClusterStatus(view);
+      const led = (id: number): number => shards.filter(({ leader }) => leader === id).length;
+      // The other nodes still name a leader that has just been killed.
+      const candidates = view.nodes.filter(({ id, state }) => state === 'up' && led(id) > 0);
+      const leader = minBy(candidates, ({ id }) => [-led(id), id]);
+      if (leader !== undefined) {
+        this.note(`the leader is node ${leader.id}`);
+        return leader.id;
+      }
+      await sleep(systemClock, ELECTION_POLL_MS);
+    } while (performance.now() < deadline);
+    throw new RkvError('NO_LEADER', 'no running node leads a shard');
+  }
+
   protected async printView(view: ClusterView): Promise<void> {
     await this.print(view, { table: () => clusterTable(view) });
   }
 
   /** A cluster with nearly full disks still starts, so that data can be deleted. Warn the user. */
-  protected async warnIfDiskLow({ nodes, ...files }: ClusterView): Promise<void> {
-    const endpoints = nodes.flatMap(({ state, addresses: { grpc } }) =>
-      state === 'up' && grpc !== null ? [grpc] : [],
-    );
+  protected async warnIfDiskLow(view: ClusterView): Promise<void> {
     try {
-      const security = await readClientFiles(files);
-      const status = await fetchStatus({ endpoints, ...security, timeoutMs: STATUS_TIMEOUT_MS });
+      const status = await fetchClusterStatus(view, STATUS_TIMEOUT_MS);
       const warning = lowDiskWarning(status.nodes);
       if (warning !== null)
         this.warn(`${warning}; writes that add data are rejected until space is freed`);
