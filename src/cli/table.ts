@@ -12,6 +12,12 @@ const ROWS_PER_BLOCK = 100;
 
 export type Cell = string | number | bigint | boolean | null | undefined;
 
+/** Cuts a text to `maxLength` code points, of which the last is then an ellipsis. */
+export function shorten(text: string, maxLength: number): string {
+  const start = [...text.slice(0, 2 * maxLength + 1)];
+  return start.length <= maxLength ? text : `${start.slice(0, maxLength - 1).join('')}…`;
+}
+
 function layOut(head: readonly string[], rows: string[][], colWidths: number[]) {
   const layout = new CliTable({
     head: [...head],
