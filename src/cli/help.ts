@@ -26,6 +26,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'ttl',
     'persist',
     'exec',
+    'shell',
   ],
   'COORDINATE CLIENTS': ['cas', 'cad', 'txn', 'lock', 'watch'],
   MONITOR: ['status', 'health', 'slowlog', 'client', 'command'],

@@ -20,7 +20,8 @@ function itemsOf(reply: Reply): readonly Reply[] | null {
  * strings. A map is an object, or an array of pairs if a key is not text.
  */
 export function replyJson(reply: Reply): unknown {
-  if (typeof reply === 'bigint') return String(reply);
+  if (typeof reply === 'bigint')
+    return Number.isSafeInteger(Number(reply)) ? Number(reply) : String(reply);
   if (typeof reply !== 'object' || reply === null) return reply;
   if (reply instanceof Uint8Array)
     return isUtf8(reply)
@@ -56,10 +57,13 @@ const toLines = (items: readonly Reply[], style: ByteStyle): Buffer =>
     ]),
   );
 
+/** Flattens a reply into one cell of a table. */
+export const replyCell = (reply: Reply, style: ByteStyle): string => fields(reply, style).join(' ');
+
 const isMap = (reply: Reply): boolean =>
   typeof reply === 'object' && reply !== null && 'kind' in reply && reply.kind === 'map';
 
-/** Splits a map's entry whose value is a list of maps, such as the results of FT.SEARCH. */
+/** Splits a map's entry whose value is a list of maps, such as the attributes of FT.INFO. */
 function splitRecords(item: Reply): readonly Reply[] {
   const [name = null, records] = item as readonly Reply[];
   const isList = records !== undefined && isArrayReply(records) && records.length > 0;

@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
 import { read } from '../docs/pages.js';
-import { REDIS_CLI } from '../redis/differential/server.js';
 import {
   type RunResult,
   releaseBasePort,
@@ -112,19 +111,16 @@ class Reader {
     expectAsShown(step, await this.#run(command));
   }
 
-  /** Runs a command with this run's ports, leader and point. Returns its output with the page's ports. */
+  /** Runs a command with this run's leader and point. Returns its output with the page's ports. */
   async #run(command: string): Promise<string> {
     const offset = this.#basePort - PAGE_BASE_PORT;
     const [program, ...args] = command
-      .replace(/(?<= -p )\d+/, (port) => `${Number(port) + offset}`)
-      .replace(/(?<=cluster (?:kill|restart) )\d/, `${this.#leader}`)
+      .replace(/(?<=cluster restart )\d/, `${this.#leader}`)
       .replace(/(?<=--at )\w+/, this.#point)
       .split(' ');
-    // `--no-raw` and `-o table` select the output that a terminal gets by default.
-    if (program !== 'rkv') {
-      const flags = program === 'redis-cli' ? ['--no-raw'] : [];
-      return (await execa(program!, [...flags, ...args], { cwd: this.#sandbox.path() })).stdout;
-    }
+    if (program !== 'rkv')
+      return (await execa(program!, args, { cwd: this.#sandbox.path() })).stdout;
+    // `-o table` selects the output that a terminal gets by default.
     const isTable = args[0] === 'cluster' || command === 'rkv shard list';
     const result = await this.#sandbox.rkv(isTable ? [...args, '-o', 'table'] : args);
     expect(result.code, `${command}\n${result.stderr}`).toBe(0);
@@ -142,7 +138,7 @@ class Reader {
 
   /** Returns once the load has begun. */
   async #startBench({ command }: Step): Promise<void> {
-    const countKeys = () => this.#run('redis-cli -p 7411 dbsize');
+    const countKeys = () => this.#run('rkv exec dbsize');
     const before = await countKeys();
     const args = command.replace(/--duration \w+/, '--duration 8s').split(' ');
     this.#bench = { command, result: this.#sandbox.rkv([...args.slice(1), '-o', 'table']) };
@@ -201,7 +197,7 @@ class Reader {
 
 const sandbox = useSandbox('each');
 
-it.skipIf(!REDIS_CLI)('prints what the tutorial shows', async () => {
+it('prints what the tutorial shows', async () => {
   const basePort = await reserveBasePort();
   onTestFinished(() => releaseBasePort(basePort));
   const reader = new Reader(sandbox, basePort);
