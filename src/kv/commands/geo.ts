@@ -1,5 +1,6 @@
 /** Geo commands, on sorted sets whose scores are geohashes. Arguments are checked in Redis's order. */
 
+import { NEWER_COMMANDS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { bulk, fixedDoubleReply, NULL_ARRAY, type Reply } from '../../api/reply.js';
 import { formatDouble } from '../../common/double.js';
 import {
@@ -10,8 +11,10 @@ import {
   MAX_LATITUDE,
   MAX_LONGITUDE,
   type Point,
+  type Polygon,
   toGeohashText,
   toPoint,
+  toPolygon,
   toScore,
 } from '../encodings/geohash.js';
 import { parseDouble } from '../encodings/strtod.js';
@@ -29,6 +32,8 @@ const NEGATIVE_BOX = new CommandError('ERR height or width cannot be negative');
 const NO_SUCH_MEMBER = new CommandError('ERR could not decode requested zset member');
 const BAD_COUNT = new CommandError('ERR COUNT must be > 0');
 const ANY_WITHOUT_COUNT = new CommandError('ERR the ANY argument requires COUNT argument');
+const BAD_VERTEX_COUNT = new CommandError('ERR invalid number of vertices');
+const TOO_FEW_VERTICES = new CommandError('ERR GEOSEARCH BYPOLYGON must have at least 3 vertices');
 
 export const METERS_PER_UNIT: Readonly<Record<string, number>> = {
   M: 1,
@@ -38,6 +43,8 @@ export const METERS_PER_UNIT: Readonly<Record<string, number>> = {
 };
 /** The cost of decoding a member and computing its distance. */
 const CANDIDATE_STEPS = 40;
+/** The further cost of a member for each edge of a polygon. */
+const EDGE_STEPS = 0.5;
 /** The cost of formatting a distance, a hash or a pair of coordinates. */
 const DETAIL_STEPS = 100;
 /** The memory of a match, apart from the member's bytes. */
@@ -122,12 +129,17 @@ interface Syntax {
 class Search {
   center: Point | undefined;
   shape: Shape | undefined;
+  /** Takes the place of both the center and the shape. */
+  polygon: Polygon | undefined;
   /** 1 for ascending distances, -1 for descending ones, and 0 for the order of the cells. */
   direction = 0;
   count = Infinity;
   /** Holds the options that take no arguments, and the one that gave the center. */
   readonly flags = new Set<string>();
 }
+
+const hasOrigin = ({ flags }: Search): boolean =>
+  flags.has('FROMMEMBER') || flags.has('FROMLONLAT');
 
 const lengthArg = (args: Args, index: number, name: string): number => {
   const value = parseDouble(arg(args, index));
@@ -149,6 +161,16 @@ function boxArgs(args: Args, index: number): Shape {
   return { isCircle: false, halfWidth: (width * unit) / 2, halfHeight: (height * unit) / 2, unit };
 }
 
+/** Parses `count longitude latitude [longitude latitude ...]`. */
+function polygonArgs(txn: Txn, args: Args, index: number): Polygon {
+  txn.requireClusterVersion(NEWER_COMMANDS_CLUSTER_VERSION, 'BYPOLYGON');
+  const count = integerArg(args, index, BAD_VERTEX_COUNT);
+  if (count < -(2 ** 31) || count >= 2 ** 31) throw BAD_VERTEX_COUNT;
+  if (count < 3 || index + 2 * count >= args.length) throw TOO_FEW_VERTICES;
+  txn.charge(count * CANDIDATE_STEPS);
+  return toPolygon(Array.from({ length: count }, (_, i) => pointArgs(args, index + 1 + 2 * i)));
+}
+
 /** Returns undefined if the whole set is missing, which makes the result empty. */
 function centerArg(set: SortedSet, args: Args, index: number): Point | undefined {
   const point = memberPoint(set, arg(args, index));
@@ -168,7 +190,7 @@ function storeIndex(args: Args, syntax: Syntax): number | null {
   return index;
 }
 
-function searchArgs(set: SortedSet, args: Args, syntax: Syntax): Search {
+function searchArgs(txn: Txn, set: SortedSet, args: Args, syntax: Syntax): Search {
   const { from, stores } = syntax;
   const search = new Search();
   const { flags } = search;
@@ -192,6 +214,10 @@ function searchArgs(set: SortedSet, args: Args, syntax: Syntax): Search {
       flags.add(token);
       i++;
     } else if (token === 'STOREDIST' && stores) flags.add(token);
+    else if (token === 'BYPOLYGON' && remaining >= 2 && !search.shape && !hasOrigin(search)) {
+      search.polygon = polygonArgs(txn, args, i + 1);
+      i += 1 + 2 * search.polygon.vertices.length;
+    } else if (search.polygon !== undefined) throw SYNTAX_ERROR;
     else if (token === 'FROMMEMBER' && !flags.has('FROMLONLAT')) {
       search.center = centerArg(set, args, ++i);
       flags.add(token);
@@ -210,11 +236,8 @@ function searchArgs(set: SortedSet, args: Args, syntax: Syntax): Search {
   return search;
 }
 
-function checkSearch(
-  { flags, shape, count }: Search,
-  { name, from }: Syntax,
-  stores: boolean,
-): void {
+function checkSearch(search: Search, { name, from }: Syntax, stores: boolean): void {
+  const { flags, shape, polygon, count } = search;
   const exactlyOne = (choices: string) =>
     new CommandError(`ERR exactly one of ${choices} can be specified for ${name}`);
   if (stores && Object.keys(DETAILS).some((option) => flags.has(option))) {
@@ -223,16 +246,18 @@ function checkSearch(
       `ERR ${subject} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`,
     );
   }
-  if (from === undefined && !flags.has('FROMMEMBER') && !flags.has('FROMLONLAT'))
-    throw exactlyOne('FROMMEMBER or FROMLONLAT');
-  if (from === undefined && shape === undefined) throw exactlyOne('BYRADIUS and BYBOX');
+  if (from === undefined && polygon === undefined) {
+    if (!hasOrigin(search)) throw exactlyOne('FROMMEMBER or FROMLONLAT');
+    if (shape === undefined) throw exactlyOne('BYRADIUS and BYBOX');
+  }
   if (flags.has('ANY') && count === Infinity) throw ANY_WITHOUT_COUNT;
 }
 
 function findMatches(txn: Txn, set: SortedSet, search: Search): Match[] {
-  const { center, shape, count, flags } = search;
-  if (center === undefined || shape === undefined) return [];
-  const area = { ...shape, center };
+  const { center, shape, polygon, count, flags } = search;
+  const area = polygon ?? (center && shape && { ...shape, center });
+  if (area === undefined) return [];
+  const candidateSteps = CANDIDATE_STEPS + Math.ceil((polygon?.vertices.length ?? 0) * EDGE_STEPS);
   const takesAny = flags.has('ANY');
   const direction = search.direction || Number(count < Infinity && !takesAny);
   const matches: Match[] = [];
@@ -247,7 +272,7 @@ function findMatches(txn: Txn, set: SortedSet, search: Search): Match[] {
   for (const [min, max] of coveringRanges(area)) {
     const rankOf = (score: number): number => set.rank(scorePosition(score, 'before'));
     for (const { member, score } of set.select(rankOf(min), rankOf(max))) {
-      txn.charge(CANDIDATE_STEPS);
+      txn.charge(candidateSteps);
       const meters = distanceWithin(area, toPoint(score));
       if (meters === null) continue;
       matches.push({ member, score, meters });
@@ -266,7 +291,7 @@ const searchHandler =
   (txn, args) => {
     const isSearchStore = syntax.stores && syntax.from === undefined;
     const set = new SortedSet(txn.key(arg(args, Number(isSearchStore))));
-    const search = searchArgs(set, args, syntax);
+    const search = searchArgs(txn, set, args, syntax);
     const target = isSearchStore ? 0 : syntax.stores ? storeIndex(args, syntax) : null;
     checkSearch(search, syntax, target !== null);
     const matches = findMatches(txn, set, search);
@@ -313,6 +338,8 @@ function radiusCommands(name: string, from: Origin): CommandSpec[] {
     },
   ];
 }
+
+const WIDE_POLYGONS = 'BYPOLYGON also finds the members that Valkey misses in very wide polygons.';
 
 const LOOKUP = {
   ...flagsAndAcl('geo', 'read', 'slow'),
@@ -379,7 +406,8 @@ export const GEO_COMMANDS: readonly CommandSpec[] = [
     arity: -7,
     keys: KEY_SPECS.READ,
     since: '6.2.0',
-    summary: 'Returns the members in a circle or a box.',
+    summary: 'Returns the members in a circle, a box or a polygon.',
+    differs: WIDE_POLYGONS,
   },
   {
     ...searchCommand({ name: 'geosearchstore', stores: true }),
@@ -387,5 +415,6 @@ export const GEO_COMMANDS: readonly CommandSpec[] = [
     keys: { ...KEY_SPECS.DESTINATION_AND_SOURCES, last: 2 },
     since: '6.2.0',
     summary: 'Stores the result of GEOSEARCH.',
+    differs: WIDE_POLYGONS,
   },
 ];

@@ -12,6 +12,7 @@ import { GEO_COMMANDS } from './geo.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
 import { IMPORT_COMMANDS } from './import.js';
+import { INCREX_COMMAND } from './increx.js';
 import { JSON_COMMANDS } from './json.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
@@ -33,6 +34,7 @@ import { TRANSACTION_COMMANDS } from './transaction.js';
 
 export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STRING_COMMANDS,
+  INCREX_COMMAND,
   ...BIT_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
   ...HASH_COMMANDS,

@@ -21,6 +21,13 @@ export interface Area {
   readonly halfHeight: number;
 }
 
+/** Its edges are straight lines in degrees, so none crosses the antimeridian. */
+export interface Polygon {
+  /** The mean of the vertices on the sphere. A search measures distances from it. */
+  readonly center: Point;
+  readonly vertices: readonly Point[];
+}
+
 export const MAX_LONGITUDE = 180;
 /** The limit of the Web Mercator projection (EPSG:3857). */
 export const MAX_LATITUDE = 85.05112878;
@@ -107,8 +114,36 @@ export function distance(a: Point, b: Point): number {
   return 2 * EARTH_RADIUS_METERS * Math.asin(Math.sqrt(along * along + scale * across * across));
 }
 
+export function toPolygon(vertices: readonly Point[]): Polygon {
+  let [x, y, z] = [0, 0, 0];
+  for (const { longitude, latitude } of vertices) {
+    const scale = Math.cos(radians(latitude));
+    x += scale * Math.cos(radians(longitude));
+    y += scale * Math.sin(radians(longitude));
+    z += Math.sin(radians(latitude));
+  }
+  const longitude = Math.atan2(y, x) / RADIANS_PER_DEGREE;
+  const latitude = Math.atan2(z, Math.sqrt(x * x + y * y)) / RADIANS_PER_DEGREE;
+  return { center: { longitude, latitude }, vertices };
+}
+
+/** The even-odd rule: a point is inside if an odd number of edges pass to its east. */
+function encloses({ vertices }: Polygon, { longitude, latitude }: Point): boolean {
+  let crossings = 0;
+  let end = vertices.at(-1) as Point;
+  for (const start of vertices) {
+    if (start.latitude > latitude !== end.latitude > latitude) {
+      const [width, height] = [end.longitude - start.longitude, end.latitude - start.latitude];
+      if (longitude < (width * (latitude - start.latitude)) / height + start.longitude) crossings++;
+    }
+    end = start;
+  }
+  return crossings % 2 === 1;
+}
+
 /** Returns the meters from the area's center to a point, or null if the point is outside. */
-export function distanceWithin(area: Area, point: Point): number | null {
+export function distanceWithin(area: Area | Polygon, point: Point): number | null {
+  if ('vertices' in area) return encloses(area, point) ? distance(area.center, point) : null;
   const { center, isCircle, halfWidth, halfHeight } = area;
   if (isCircle) {
     const meters = distance(center, point);
@@ -120,9 +155,43 @@ export function distanceWithin(area: Area, point: Point): number | null {
   return isOutside ? null : distance(center, point);
 }
 
-/** Chooses a grid whose cells are usually at least as wide as the area's radius. */
-function estimatePrecision({ center, isCircle, halfWidth, halfHeight }: Area): number {
-  const radius = isCircle ? halfWidth : Math.hypot(halfWidth, halfHeight);
+/** The lowest and the highest value of a coordinate. */
+type Interval = readonly [low: number, high: number];
+
+/** A bounding box, and the meters from a search's center to its farthest point. */
+interface Extent {
+  readonly longitudes: Interval;
+  readonly latitudes: Interval;
+  readonly radius: number;
+}
+
+function areaExtent({ center, isCircle, halfWidth, halfHeight }: Area): Extent {
+  const { longitude, latitude } = center;
+  const latitudeReach = halfHeight / EARTH_RADIUS_METERS / RADIANS_PER_DEGREE;
+  // The area spans the most degrees of longitude at the edge that is nearest to a pole.
+  const edgeScale = Math.cos(radians(Math.abs(latitude) + latitudeReach));
+  const longitudeReach = halfWidth / EARTH_RADIUS_METERS / edgeScale / RADIANS_PER_DEGREE;
+  return {
+    longitudes: [longitude - longitudeReach, longitude + longitudeReach],
+    latitudes: [latitude - latitudeReach, latitude + latitudeReach],
+    radius: isCircle ? halfWidth : Math.hypot(halfWidth, halfHeight),
+  };
+}
+
+function polygonExtent({ center, vertices }: Polygon): Extent {
+  const span = (axis: keyof Point): Interval => [
+    vertices.reduce((low, vertex) => Math.min(low, vertex[axis]), Infinity),
+    vertices.reduce((high, vertex) => Math.max(high, vertex[axis]), -Infinity),
+  ];
+  const [longitudes, latitudes] = [span('longitude'), span('latitude')];
+  const toCorners = longitudes.flatMap((longitude) =>
+    latitudes.map((latitude) => distance(center, { longitude, latitude })),
+  );
+  return { longitudes, latitudes, radius: Math.max(...toCorners) };
+}
+
+/** Chooses a grid whose cells are usually at least as wide as the radius, in meters. */
+function estimatePrecision(center: Point, radius: number): number {
   if (radius === 0) return MAX_PRECISION;
   let precision = -1;
   for (let meters = radius; meters < HALF_EQUATOR_METERS; meters *= 2) precision++;
@@ -134,16 +203,14 @@ function estimatePrecision({ center, isCircle, halfWidth, halfHeight }: Area): n
 /**
  * Projects a search onto one axis of a grid.
  *
- * @param reach - How far the search extends to each side of `center`, in degrees.
  * @returns The cell indexes at the offsets -1, 0 and 1 from the center's, which are null if the
  *   search cannot reach them, and whether it extends beyond all three.
  */
-function project(center: number, reach: number, max: number, precision: number) {
+function project(center: number, [low, high]: Interval, max: number, precision: number) {
   const cells = 2 ** precision;
   const start = (index: number): number => cellStart(index, max, cells);
   const middle = cellIndex(center, max, cells);
   const [before, after] = [(middle + cells - 1) % cells, (middle + 1) % cells];
-  const [low, high] = [center - reach, center + reach];
   return {
     indexes: [
       precision > 1 && start(middle) < low ? null : before,
@@ -151,6 +218,9 @@ function project(center: number, reach: number, max: number, precision: number) 
       precision > 1 && start(middle + 1) > high ? null : after,
     ],
     overflows: start(before) > low || start(after + 1) < high,
+    /** Whether the three cells contain the interval without wrapping around the globe. */
+    contains:
+      middle < cells && middle >= 0 && start(middle - 1) <= low && high <= start(middle + 2),
   };
 }
 
@@ -158,20 +228,21 @@ function project(center: number, reach: number, max: number, precision: number) 
 const SEARCH_ORDER = [[0, 0], [0, 1], [0, -1], [1, 0], [-1, 0], [1, 1], [-1, 1], [1, -1], [-1, -1]] as const;
 
 /** Returns up to nine ranges `min <= score < max` that cover an area, in the order of a search. */
-export function coveringRanges(area: Area): [min: number, max: number][] {
+export function coveringRanges(area: Area | Polygon): [min: number, max: number][] {
   const { longitude, latitude } = area.center;
-  const latitudeReach = area.halfHeight / EARTH_RADIUS_METERS / RADIANS_PER_DEGREE;
-  // The area spans the most degrees of longitude at the edge that is nearest to a pole.
-  const edgeScale = Math.cos(radians(Math.abs(latitude) + latitudeReach));
-  const longitudeReach = area.halfWidth / EARTH_RADIUS_METERS / edgeScale / RADIANS_PER_DEGREE;
+  const { longitudes, latitudes, radius } =
+    'vertices' in area ? polygonExtent(area) : areaExtent(area);
   const axes = (precision: number) =>
     [
-      project(longitude, longitudeReach, MAX_LONGITUDE, precision),
-      project(latitude, latitudeReach, MAX_LATITUDE, precision),
+      project(longitude, longitudes, MAX_LONGITUDE, precision),
+      project(latitude, latitudes, MAX_LATITUDE, precision),
     ] as const;
-  let precision = estimatePrecision(area);
+  let precision = estimatePrecision(area.center, radius);
   if (precision > 1 && axes(precision).some(({ overflows }) => overflows)) precision--;
   const [columns, rows] = axes(precision);
+  // The center of a very wide polygon can lie outside it, on the far side of the globe or next to a pole.
+  // The cells around the center then miss members, as they do in Valkey, so all scores are searched.
+  if ('vertices' in area && !(columns.contains && rows.contains)) return [[0, FINEST_CELLS ** 2]];
   const hashes = SEARCH_ORDER.flatMap(([east, north]) => {
     const [column, row] = [columns.indexes[1 + east], rows.indexes[1 + north]];
     return typeof column === 'number' && typeof row === 'number' ? [interleave(column, row)] : [];

@@ -6,13 +6,13 @@
 
 import { toByteKey } from '../../common/bytes.js';
 
-interface FiniteLongDouble {
+export interface FiniteLongDouble {
   readonly kind: 'finite';
   readonly mantissa: bigint;
   readonly exponent: number;
 }
 
-export type LongDouble = FiniteLongDouble | { readonly kind: 'infinite' };
+export type LongDouble = FiniteLongDouble | { readonly kind: 'infinite'; readonly sign: number };
 
 const PRECISION = 64;
 /** Exponents of the least significant bit in the smallest subnormal and the largest number. */
@@ -25,6 +25,11 @@ const MAX_TEXT_BYTES = 5 * 1024;
 const MAX_DECIMAL_EXPONENT = 20_000;
 
 export const LONG_DOUBLE_ZERO: FiniteLongDouble = { kind: 'finite', mantissa: 0n, exponent: 0 };
+export const LONG_DOUBLE_MAX: FiniteLongDouble = {
+  kind: 'finite',
+  mantissa: 2n ** BigInt(PRECISION) - 1n,
+  exponent: MAX_EXPONENT,
+};
 
 function bitLength(value: bigint): number {
   const hex = value.toString(16);
@@ -56,7 +61,7 @@ function nearest(numerator: bigint, denominator: bigint, scale: number): LongDou
   const exponent = shift + scale;
   if (mantissa === 0n) return LONG_DOUBLE_ZERO;
   if (bitLength(mantissa) + exponent > PRECISION + MAX_EXPONENT) {
-    return { kind: 'infinite' };
+    return { kind: 'infinite', sign: 1 };
   }
   return { kind: 'finite', mantissa, exponent };
 }
@@ -68,8 +73,13 @@ function shifted(numerator: bigint, denominator: bigint, shift: number): bigint 
     : divideRounded(numerator << BigInt(-shift), denominator);
 }
 
-const withSign = (value: FiniteLongDouble, negative: boolean): FiniteLongDouble =>
-  negative ? { ...value, mantissa: -value.mantissa } : value;
+export const negateLongDouble = (value: LongDouble): LongDouble =>
+  value.kind === 'finite'
+    ? { ...value, mantissa: -value.mantissa }
+    : { ...value, sign: -value.sign };
+
+const withSign = (value: LongDouble, negative: boolean): LongDouble =>
+  negative ? negateLongDouble(value) : value;
 
 const DECIMAL = /^([+-]?)(?:(\d+)(?:\.(\d*))?|\.(\d+))(?:[eE]([+-]?\d+))?$/;
 const HEX =
@@ -96,7 +106,7 @@ function parseMagnitude(match: RegExpExecArray, isHex: boolean): FiniteLongDoubl
 export function parseLongDouble(bytes: Uint8Array): LongDouble | null {
   if (bytes.length === 0 || bytes.length >= MAX_TEXT_BYTES) return null;
   const text = toByteKey(bytes);
-  if (INFINITE.test(text)) return { kind: 'infinite' };
+  if (INFINITE.test(text)) return { kind: 'infinite', sign: text.startsWith('-') ? -1 : 1 };
   const decimal = DECIMAL.exec(text);
   const match = decimal ?? HEX.exec(text);
   if (match === null) return null;
@@ -104,15 +114,29 @@ export function parseLongDouble(bytes: Uint8Array): LongDouble | null {
   return value === null ? null : withSign(value, match[1] === '-');
 }
 
-/** Returns null if the sum is NaN or infinite. */
-export function addLongDoubles(a: LongDouble, b: LongDouble): FiniteLongDouble | null {
-  if (a.kind === 'infinite' || b.kind === 'infinite') return null;
+/** Rounds the sum, which is infinite if it overflows. */
+export function addFinite(a: FiniteLongDouble, b: FiniteLongDouble): LongDouble {
   const exponent = Math.min(a.exponent, b.exponent);
   const sum =
     (a.mantissa << BigInt(a.exponent - exponent)) + (b.mantissa << BigInt(b.exponent - exponent));
   if (sum === 0n) return LONG_DOUBLE_ZERO;
-  const rounded = nearest(sum < 0n ? -sum : sum, 1n, exponent);
-  return rounded.kind === 'infinite' ? null : withSign(rounded, sum < 0n);
+  return withSign(nearest(sum < 0n ? -sum : sum, 1n, exponent), sum < 0n);
+}
+
+/** Returns null if the sum is NaN or infinite. */
+export function addLongDoubles(a: LongDouble, b: LongDouble): FiniteLongDouble | null {
+  if (a.kind === 'infinite' || b.kind === 'infinite') return null;
+  const sum = addFinite(a, b);
+  return sum.kind === 'infinite' ? null : sum;
+}
+
+const infiniteSign = (value: LongDouble): number => (value.kind === 'infinite' ? value.sign : 0);
+
+/** Whether `a < b`. */
+export function isBelow(a: LongDouble, b: LongDouble): boolean {
+  if (a.kind === 'infinite' || b.kind === 'infinite') return infiniteSign(a) < infiniteSign(b);
+  const exponent = Math.min(a.exponent, b.exponent);
+  return a.mantissa << BigInt(a.exponent - exponent) < b.mantissa << BigInt(b.exponent - exponent);
 }
 
 /** Formats with up to 17 decimal places and no exponent. */
