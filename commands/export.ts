@@ -36,7 +36,7 @@ export default class Export extends ClientCommand<typeof Export> {
       options: ['ndjson', 'rdb'] as const,
     })(),
     'rdb-target': Flags.option({
-      description: 'Server that will load the RDB file, or an older one. Default: redis-7.4.',
+      description: 'Server that will load the RDB file, or an older one. Default: redis-8.8.',
       options: Object.keys(RDB_VERSIONS) as (keyof typeof RDB_VERSIONS)[],
     })(),
     prefix: Flags.string({
@@ -61,7 +61,7 @@ export default class Export extends ClientCommand<typeof Export> {
       this.usageError('an RDB file is binary; pass a file name or redirect stdout');
     const directory = file === '-' ? undefined : dirname(file);
     const rdb =
-      format === 'rdb' ? { target: RDB_VERSIONS[target ?? 'redis-7.4'], directory } : undefined;
+      format === 'rdb' ? { target: RDB_VERSIONS[target ?? 'redis-8.8'], directory } : undefined;
     const { exportKeys } = await import('../src/tools/migrate/export.js');
     const onIncomplete = (): void => {
       if (!this.flags['allow-incomplete']) throw partlyRestored();

@@ -1,10 +1,9 @@
 import type { CommandGroup } from '../../src/kv/commands/spec.js';
-import { UNSUPPORTED_MODULES } from '../../src/kv/commands/unsupported.js';
+import { UNSUPPORTED_COMMANDS, UNSUPPORTED_MODULES } from '../../src/kv/commands/unsupported.js';
 import { RESP_SPECS, SENTINEL_PORT_SPECS } from '../../src/redis/commands/table.js';
 import type { RespSpec } from '../../src/redis/registry.js';
 import { markdownTable } from '../lib/markdown.js';
 import { DIFFERENCES } from '../redis/differences.js';
-import { MISSING } from '../redis/missing.js';
 
 const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   connection: 'Connection',
@@ -65,7 +64,7 @@ export function redisCommandReference(): string[] {
     if (rows.length === 0) return [];
     return [`## ${title}`, markdownTable(['Command', 'In Redis since', 'Status', 'Notes'], rows)];
   });
-  const unsupported = MISSING.flatMap(({ commands, reason }) => {
+  const unsupported = UNSUPPORTED_COMMANDS.flatMap(({ commands, reason }) => {
     const names = commands.filter((name) => !supported.has(name)).map(displayName);
     return names.length === 0 ? [] : [[names.join(', '), reason]];
   });
@@ -76,7 +75,7 @@ export function redisCommandReference(): string[] {
   for (const [prefix, feature] of UNSUPPORTED_MODULES)
     unsupported.push([`\`${displayName(prefix)}*\``, `rkv has no ${feature}.`]);
   return [
-    'Every Redis 7.2 command, and the later ones that rkv implements. [Redis guarantees and differences](redis-guarantees.md) has the ' +
+    'Every command of Redis 8.8 and Valkey 9. [Redis guarantees and differences](redis-guarantees.md) has the ' +
       'rules and limits that apply to all of them. There is no eviction.',
     ...sections,
     '## Unsupported commands',

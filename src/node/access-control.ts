@@ -9,7 +9,7 @@ import { repeat } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import type { Options } from '../config/options.js';
 import { readPasswordFile } from '../config/password-file.js';
-import { checkCommandRule, checkSearchRule } from '../redis/commands/table.js';
+import { checkCommandRule, checkRuleVersion } from '../redis/commands/table.js';
 import { AccessControl } from '../server/auth/access-control.js';
 import { META_GROUP, nodeId } from '../shard/ids.js';
 import type { NodeContext } from './context.js';
@@ -61,7 +61,7 @@ export function startAccessControl(
     expectsUsers,
     mayHaveMissedUsers,
     checkCommandRule: (rule) =>
-      checkCommandRule(rule) ?? checkSearchRule(rule, meta.clusterVersion),
+      checkCommandRule(rule) ?? checkRuleVersion(rule, meta.clusterVersion),
     onChanged() {
       for (const replica of raftStore.replicas.values()) replica.requests.writes?.returnRequests();
       longCommands.stopRevoked();

@@ -20,7 +20,7 @@ import {
   type CommandSpec,
   fixedKeyIndexes,
 } from '../kv/commands/spec.js';
-import { unsupportedCommandText } from '../kv/commands/unsupported.js';
+import { unsupportedCommandText, unsupportedReason } from '../kv/commands/unsupported.js';
 import { wrongArityText } from '../kv/handler/errors.js';
 import type { Request } from '../kv/request.js';
 import type { ClientPool } from '../server/client-pool.js';
@@ -172,6 +172,8 @@ export function resolveCommand(
   const sub = entry.subcommands.get(parsed.name(1));
   if (sub !== undefined) return checkArity(sub, argc);
   const token = parsed.latin1(1).slice(0, PREVIEW_CHARACTERS);
+  const reason = unsupportedReason(`${entry.fullName}|${token}`);
+  if (reason !== null) return `ERR unknown subcommand '${token}': ${reason}`;
   return `ERR unknown subcommand '${token}'. Try ${entry.fullName.toUpperCase()} HELP.`;
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DIFFERENCES } from '../../scripts/redis/differences.js';
-import { MISSING } from '../../scripts/redis/missing.js';
+import { UNSUPPORTED_COMMANDS } from '../../src/kv/commands/unsupported.js';
 import { TESTED_ELSEWHERE, untested } from '../redis/differential/coverage.js';
 import { ALL_SPECS } from '../redis/differential/scenarios.js';
 import { read } from './pages.js';
@@ -14,7 +14,10 @@ describe('Redis command reference', () => {
 
   it('lists differences only for known commands', () => {
     const named = DIFFERENCES.flatMap(({ commands }) => commands);
-    const known = [...ALL_SPECS.keys(), ...MISSING.flatMap(({ commands }) => commands)];
+    const known = [
+      ...ALL_SPECS.keys(),
+      ...UNSUPPORTED_COMMANDS.flatMap(({ commands }) => commands),
+    ];
     expect(named.filter((name) => !known.includes(name))).toEqual([]);
   });
 });

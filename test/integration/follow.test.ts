@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it } from 'vitest';
 import { installSubproject } from '../../scripts/lib/subproject.js';
-import { REDIS_SERVER } from '../redis/differential/server.js';
+import { hasServer, REDIS_8, REDIS_SERVER, VALKEY_9 } from '../redis/differential/server.js';
 import {
   advice,
   count,
@@ -77,6 +77,36 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
       .poll(importMetrics, { timeout: 30_000 })
       .toEqual({ open: 0, following: 0, lag: 0 });
   });
+
+  it.skipIf(!hasServer(REDIS_8))(
+    'follows Redis 8.8, and names the IDMP state that it drops',
+    async () => {
+      const { redis, from } = await rkv.startRedis([], REDIS_8);
+      const importer = await rkv.startFollowing(from);
+      await runWriteCommands(redis);
+      await importer.prints('not carried over: the IDMP state of streams');
+      expect(await rkv.finish(importer, from)).toMatchObject({
+        omitted: expect.arrayContaining(['the IDMP state of streams']),
+      });
+      expect([await rkv.target.xlen('y5'), await rkv.target.get('n3')]).toEqual([2, '1.05']);
+      const released = (side: typeof redis) =>
+        side.xpending('x', 'g', 'IDLE', 10 ** 12, '-', '+', 9);
+      expect(await released(redis)).toHaveLength(3);
+      expect(await released(rkv.target)).toEqual(await released(redis));
+    },
+  );
+
+  it.skipIf(!hasServer(VALKEY_9))(
+    'follows Valkey 9 past BYPOLYGON',
+    { tags: ['nightly'] },
+    async () => {
+      const { redis, from } = await rkv.startRedis([], VALKEY_9);
+      const importer = await rkv.startFollowing(from);
+      await runWriteCommands(redis);
+      await rkv.finish(importer, from);
+      expect(await rkv.target.zrange('g5', 0, '-1')).toEqual(['a']);
+    },
+  );
 
   it('allows a rolling restart, and reports an importer that has died', {
     tags: ['nightly'],

@@ -218,6 +218,58 @@ for (const [program, target, hasFieldExpiry, tags] of [
   );
 }
 
+it.skipIf(!canRun('redis-server-8.8', ['--version']))(
+  'keeps what XNACK leaves in files, exports and backups',
+  async () => {
+    const call = (redis: Redis, line: string) => redis.call(...(line.split(' ') as [string]));
+    const { redis, file } = await start('redis-server-8.8', 'released.rdb');
+    for (const line of [
+      ...[1, 2, 3, 4, 5].map((id) => `XADD s ${id} f v`),
+      'XGROUP CREATE s g 0',
+      'XREADGROUP GROUP g c STREAMS s >',
+      'XNACK s g FATAL IDS 1 3',
+      'XNACK s g SILENT IDS 3 4 1 2',
+      'XDEL s 4',
+      'SAVE',
+    ])
+      await call(redis, line);
+    /** Claims the released entries, which shows their order. */
+    const consume = async (side: Redis) => ({
+      pending: await call(side, `XPENDING s g IDLE ${10 ** 12} - + 9`),
+      summary: await call(side, 'XPENDING s g'),
+      claimed: JSON.stringify(
+        await call(side, 'XREADGROUP GROUP g d CLAIM 9000000 STREAMS s >'),
+      ).match(/\d-0/g),
+    });
+    const expected = await consume(redis);
+    expect(expected.claimed).toEqual(['3-0', '1-0', '2-0']);
+
+    expect(await rkv(['import', file])).toMatchObject(OK);
+    const [rdb, ndjson, backup] = ['copy.rdb', 'copy.ndjson', 'copy.rkvb'].map((name) =>
+      sandbox.path(name),
+    ) as [string, string, string];
+    for (const args of [
+      ['export', rdb],
+      ['export', ndjson],
+      ['backup', 'create', backup],
+    ])
+      expect(await rkv(args)).toMatchObject({ code: 0 });
+    expect(await rkv(['export', '--format', 'rdb', '--rdb-target', 'valkey-9'])).toMatchObject(
+      failed('entries that XNACK has released need Redis 8.8'),
+    );
+    expect(await consume(ours)).toEqual(expected);
+    expect(await consume((await start('redis-server-8.8', 'copy.rdb')).redis)).toEqual(expected);
+    for (const args of [
+      ['import', ndjson],
+      ['backup', 'restore', backup],
+    ]) {
+      await ours.flushall();
+      expect(await rkv(args)).toMatchObject({ code: 0 });
+      expect(await consume(ours)).toEqual(expected);
+    }
+  },
+);
+
 it.skipIf(!canRun('redis-server-8.8', ['--version'])).each([1, 4, 5])(
   'reads old encodings in a file of version %i as Redis does',
   async (version) => {

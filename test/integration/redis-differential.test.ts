@@ -4,7 +4,6 @@
  */
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { MISSING } from '../../scripts/redis/missing.js';
 import { checkCommandRule } from '../../src/redis/commands/table.js';
 import { ACL_SCRIPT, comparableAclReply } from '../redis/differential/acl.js';
 import { fetchCommandInfo } from '../redis/differential/command-info.js';
@@ -185,24 +184,6 @@ describe.skipIf(!REDIS_SERVER)(
         }
       }
       for (const client of sides) client.close();
-    });
-
-    it('implements every Redis command or documents it as unsupported', async () => {
-      const client = await RawClient.connect(redis.port);
-      const names = parseTree(await client.call(['command', 'list'])).items.map(({ text }) => text);
-      client.close();
-      expect(names.length).toBeGreaterThan(300);
-      const missing = new Set(MISSING.flatMap(({ commands }) => commands));
-      const container = (name: string): string => name.split('|')[0] as string;
-      const containers = new Set([...ALL_SPECS.keys()].map(container));
-      const unknown = names.filter(
-        (name) =>
-          !ALL_SPECS.has(name) &&
-          !containers.has(name) &&
-          !missing.has(name) &&
-          !missing.has(container(name)),
-      );
-      expect(unknown).toEqual([]);
     });
 
     it('puts every command and subcommand in the same ACL categories', async () => {

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
+import { UNSUPPORTED_COMMANDS } from '../../src/kv/commands/unsupported.js';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
-import { checkSearchRule, RESP_SPECS } from '../../src/redis/commands/table.js';
+import { checkRuleVersion, RESP_SPECS } from '../../src/redis/commands/table.js';
 import { CommandRegistry, resolveCommand } from '../../src/redis/registry.js';
 import { DEFAULT_RESP_LIMITS } from '../../src/redis/types.js';
 import { encodeCommand } from './support/encode-command.js';
@@ -30,8 +31,21 @@ it('folds only letters, and matches no prototype property, empty name or long na
 
 it('refuses the ACL rules for search commands while a node of 1.0.0 could meet them', () => {
   for (const rule of ['+@search', '-@search', '+ft.search', '-ft._list']) {
-    expect(checkSearchRule(rule, 13)).toContain('needs cluster version 14');
-    expect(checkSearchRule(rule, 14)).toBeNull();
+    expect(checkRuleVersion(rule, 13)).toContain('needs cluster version 14');
+    expect(checkRuleVersion(rule, 14)).toBeNull();
   }
-  expect(checkSearchRule('+@read', 13)).toBeNull();
+  expect(checkRuleVersion('+@read', 13)).toBeNull();
+});
+
+it.each(['+xnack', '-increx', '+xnack|key', '-ft.aggregate', '+ft.cursor|read', '-ft.aliasadd'])(
+  'refuses the ACL rule %s while a node of version 14 could meet it',
+  (rule) => {
+    expect(checkRuleVersion(rule, 14)).toContain('needs cluster version 15');
+    expect(checkRuleVersion(rule, 15)).toBeNull();
+  },
+);
+
+it('lists no supported command as unsupported', () => {
+  for (const name of UNSUPPORTED_COMMANDS.flatMap(({ commands }) => commands))
+    expect(resolve(...name.split('|')), name).toMatch(/^ERR unknown/);
 });

@@ -74,6 +74,7 @@ const EQUIVALENTS: ReadonlyMap<string, readonly AclCommand[]> = new Map(
     'rkv.walk': [REDIS.scan],
     'rkv.revision': [REDIS.exists],
     'rkv.xsetpending': [REDIS.xclaim],
+    'rkv.xsetreleased': [REDIS.xclaim],
     'rkv.txn': [REDIS.multi, REDIS.exec],
     'rkv.txn_ro': [REDIS.multi, REDIS.exec],
   }),

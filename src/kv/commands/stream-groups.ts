@@ -1,8 +1,9 @@
 /** Commands that manage consumer groups and their pending entries, and XINFO. */
 
+import { NEWER_COMMANDS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { bulk, mapReply, NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
-import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { formatInteger, INT64_MAX, parseInteger } from '../../common/decimal.js';
 import { mapToReplies } from '../handler/bulk.js';
 import {
   CommandError,
@@ -12,7 +13,12 @@ import {
 } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { Stream } from '../types/stream.js';
-import { type Consumer, ConsumerGroup, type PendingEntry } from '../types/stream-group.js';
+import {
+  type Consumer,
+  ConsumerGroup,
+  nextDeliveryCount,
+  type PendingEntry,
+} from '../types/stream-group.js';
 import {
   formatId,
   MAX_ID,
@@ -22,7 +28,7 @@ import {
   type StreamId,
   tryParseId,
 } from '../types/stream-id.js';
-import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import { arg, atLeastArg, int64Arg, integerArg, optionToken } from './args.js';
 import { toClusterTime } from './expiry.js';
 import {
   type Args,
@@ -95,8 +101,13 @@ export function openConsumer(txn: Txn, group: ConsumerGroup, name: ByteKey): Con
   return group.ensureConsumer(name, txn.now);
 }
 
-const idleMs = (txn: Txn, { deliveredAt }: PendingEntry): number =>
-  Math.max(txn.now - deliveredAt, 0);
+/** A released entry satisfies any minimum idle time. */
+const idleMs = (txn: Txn, entry: PendingEntry): number =>
+  entry.consumer === null ? Infinity : Math.max(txn.now - entry.deliveredAt, 0);
+
+/** Returns the time in Unix milliseconds. Redis reports 0 for a released entry. */
+const deliveryTime = (txn: Txn, entry: PendingEntry): number =>
+  entry.consumer === null ? 0 : entry.deliveredAt + txn.wallOffsetMs;
 
 function pendingSummary(group: ConsumerGroup): Reply {
   const [first] = group.pendingEntries({ limit: 1 });
@@ -125,9 +136,15 @@ function xpending(txn: Txn, args: Args): Reply {
   const replies: Reply[] = [];
   for (const entry of requireGroup(txn, args).pendingEntries(query)) {
     if (replies.length >= count) break;
+    const { id, consumer, deliveryCount } = entry;
     const idle = idleMs(txn, entry);
     if (idle >= minIdleMs)
-      replies.push([formatId(entry.id), bulk(entry.consumer), idle, entry.deliveryCount]);
+      replies.push([
+        formatId(id),
+        bulk(consumer ?? ''),
+        consumer === null ? -1 : idle,
+        deliveryCount,
+      ]);
   }
   return replies;
 }
@@ -166,7 +183,8 @@ function claimEntry(txn: Txn, group: ConsumerGroup, id: StreamId, claim: Claim):
   const pending = group.pendingEntry(id);
   if (pending === null ? !claim.force : idleMs(txn, pending) < claim.minIdleMs) return null;
   const { consumer, deliveredAt, retryCount, justId } = claim;
-  const deliveries = (pending?.deliveryCount ?? 1n) + (justId ? 0n : 1n);
+  const earlier = pending?.deliveryCount ?? 1n;
+  const deliveries = justId ? earlier : nextDeliveryCount(earlier);
   group.ensureConsumer(consumer, txn.now).activeAt = txn.now;
   const deliveryCount = retryCount < 0n ? deliveries : retryCount;
   group.putPending({ id, consumer, deliveredAt, deliveryCount });
@@ -236,6 +254,56 @@ function xautoclaim(txn: Txn, args: Args): Reply {
   return [formatId(candidates[examined]?.id ?? 0n), claimed, deleted];
 }
 
+// XNACK.
+
+/** What each mode makes of an entry's delivery count. */
+const RELEASE_MODES = new Map<string, (count: bigint) => bigint>([
+  ['SILENT', (count) => (count > 0n ? count - 1n : count)],
+  ['FAIL', (count) => count],
+  ['FATAL', () => INT64_MAX],
+]);
+const BAD_ID_COUNT = new CommandError('ERR numids must be a positive integer');
+
+/** Parses what follows the mode. */
+function parseReleaseOptions(options: Args) {
+  let idTexts: Args | undefined;
+  let retryCount: bigint | undefined;
+  let force = false;
+  for (let i = 0; i < options.length; i++) {
+    const token = optionToken(options[i]);
+    const withValue = i + 1 < options.length ? token : '';
+    if (token === 'FORCE') force = true;
+    else if (withValue === 'RETRYCOUNT') {
+      retryCount = int64Arg(options, ++i);
+      if (retryCount < 0n) throw new CommandError('ERR Invalid RETRYCOUNT value, must be >= 0');
+    } else if (withValue === 'IDS') {
+      const count = atLeastArg(options, ++i, 1, BAD_ID_COUNT);
+      idTexts = options.slice(i + 1, i + 1 + count);
+      if (idTexts.length < count) throw new CommandError("ERR number of IDs doesn't match numids");
+      i += count;
+    } else throw new CommandError(`ERR Unrecognized XNACK option '${textArg(options, i)}'`);
+  }
+  if (idTexts === undefined) throw new CommandError('ERR syntax error, expected IDS keyword');
+  return { ids: idTexts.map((text) => parseId(text)), retryCount, force };
+}
+
+function xnack(txn: Txn, args: Args): Reply {
+  txn.requireClusterVersion(NEWER_COMMANDS_CLUSTER_VERSION, 'XNACK');
+  const group = requireGroup(txn, args);
+  const adjustCount = RELEASE_MODES.get(optionToken(args[2]));
+  if (adjustCount === undefined) throw new CommandError('ERR mode must be SILENT, FAIL, or FATAL');
+  const { ids, retryCount, force } = parseReleaseOptions(args.slice(3));
+  let released = 0;
+  for (const id of ids) {
+    const pending = group.pendingEntry(id);
+    if (pending === null && !(force && group.stream.has(id))) continue;
+    group.release(id, retryCount ?? adjustCount(pending?.deliveryCount ?? 0n));
+    released++;
+  }
+  group.save();
+  return released;
+}
+
 // XINFO.
 
 const DEFAULT_FULL_COUNT = 10;
@@ -280,8 +348,8 @@ function groupDetails(txn: Txn, group: ConsumerGroup, limit: number): Reply {
     'pel-count': group.pendingCount,
     pending: Array.from(group.pendingEntries({ limit }), (entry) => [
       formatId(entry.id),
-      bulk(entry.consumer),
-      entry.deliveredAt + wallOffsetMs,
+      bulk(entry.consumer ?? ''),
+      deliveryTime(txn, entry),
       entry.deliveryCount,
     ]),
     consumers: group.consumers().map(({ name, seenAt, activeAt, pendingCount }) =>
@@ -292,7 +360,7 @@ function groupDetails(txn: Txn, group: ConsumerGroup, limit: number): Reply {
         'pel-count': pendingCount,
         pending: Array.from(group.pendingEntries({ consumer: name, limit }), (entry) => [
           formatId(entry.id),
-          entry.deliveredAt + wallOffsetMs,
+          deliveryTime(txn, entry),
           entry.deliveryCount,
         ]),
       }),
@@ -444,6 +512,36 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     handler: xautoclaim,
   },
   {
+    ...FAST_STREAM_WRITE,
+    name: 'xnack',
+    arity: -7,
+    keys: KEY_SPECS.UPDATE,
+    since: '8.8.0',
+    complexity: 'O(log N) for each ID',
+    summary: 'Releases pending entries, so that any consumer can claim them at once.',
+    usage: 'key group SILENT | FAIL | FATAL IDS count id [id ...] [RETRYCOUNT count] [FORCE]',
+    handler: xnack,
+  },
+  {
+    name: 'rkv.xsetreleased',
+    arity: 6,
+    ...rkvCommand('write', 'denyoom', 'fast'),
+    keys: KEY_SPECS.UPDATE,
+    complexity: 'O(log N)',
+    summary: 'Sets a pending entry that XNACK has released. Used by `rkv import`.',
+    usage: 'key group id order delivery-count',
+    handler(txn, args) {
+      const group = requireGroup(txn, args);
+      const id = parseId(arg(args, 2));
+      const [order, deliveryCount] = [integerArg(args, 3), int64Arg(args, 4)];
+      if (order < 0 || deliveryCount < 0n) throw SYNTAX_ERROR;
+      group.putPending({ id, consumer: null, order, deliveryCount });
+      group.save();
+      group.indexDangling([id]);
+      return OK;
+    },
+  },
+  {
     name: 'rkv.xsetpending',
     arity: 7,
     ...rkvCommand('write', 'denyoom', 'fast'),
@@ -475,7 +573,8 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N groups and items returned',
     summary: 'Describes a stream.',
     usage: 'key [FULL [COUNT count]]',
-    differs: 'There is no radix tree; its two counters are derived from the length.',
+    differs:
+      'There is no radix tree; its two counters are derived from the length. The reply has the fields of Redis 7.4.',
     handler(txn, args) {
       const stream = requireStream(txn, args);
       const groups = ConsumerGroup.all(stream);

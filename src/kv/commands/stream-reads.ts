@@ -12,7 +12,7 @@ import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { Stream } from '../types/stream.js';
-import { ConsumerGroup } from '../types/stream-group.js';
+import { ConsumerGroup, nextDeliveryCount } from '../types/stream-group.js';
 import { formatId, MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
 import { arg, integerArg, optionToken, unlessInvalid } from './args.js';
 import { type Args, type CommandSpec, KEY_SPECS, rkvCommand } from './spec.js';
@@ -156,10 +156,18 @@ function claimIdle(
 ): Reply[] {
   if (minIdleMs === null) return [];
   const claimable = group.claimable(txn.now - minIdleMs, count);
-  return mapToReplies(txn, claimable, ({ id, deliveredAt, deliveryCount }) => {
+  return mapToReplies(txn, claimable, (entry) => {
+    const { id, deliveryCount } = entry;
     const { fields } = must(group.stream.entry(id), 'claimable entry');
-    group.putPending({ id, consumer, deliveredAt: txn.now, deliveryCount: deliveryCount + 1n });
-    return [formatId(id), fields, txn.now - deliveredAt, deliveryCount];
+    // Redis reports a released entry as idle since the Unix epoch.
+    const idleMs = txn.now - (entry.consumer === null ? -txn.wallOffsetMs : entry.deliveredAt);
+    group.putPending({
+      id,
+      consumer,
+      deliveredAt: txn.now,
+      deliveryCount: nextDeliveryCount(deliveryCount),
+    });
+    return [formatId(id), fields, idleMs, deliveryCount];
   });
 }
 
@@ -186,8 +194,8 @@ function redeliver(
   return [...group.pendingEntries({ consumer, start: after + 1n, limit: count })].map((pending) => {
     const entry = group.stream.entry(pending.id);
     if (entry === null) return [formatId(pending.id), NULL_ARRAY];
-    const deliveryCount = pending.deliveryCount + 1n;
-    group.putPending({ ...pending, deliveredAt: txn.now, deliveryCount });
+    const deliveryCount = nextDeliveryCount(pending.deliveryCount);
+    group.putPending({ id: pending.id, consumer, deliveredAt: txn.now, deliveryCount });
     return entryReply(entry);
   });
 }

@@ -24,6 +24,7 @@ import {
 } from '../types/stream-references.js';
 import { arg, atLeastArg, int64Arg, integerArg, optionToken } from './args.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from './spec.js';
+import { NO_IDEMPOTENT_PRODUCERS } from './unsupported.js';
 
 export const SLOW_STREAM_READ = { ...flagsAndAcl('stream', 'read', 'slow'), since: '5.0.0' };
 export const SLOW_STREAM_WRITE = { ...flagsAndAcl('stream', 'write', 'slow'), since: '5.0.0' };
@@ -102,6 +103,8 @@ function parseTrimOptions(args: Args, command: 'xadd' | 'xtrim'): TrimOptions {
     else if (i + 1 === args.length) break;
     else if (token === 'MAXLEN' || token === 'MINID') i += parseThreshold(args, i, options);
     else if (token === 'LIMIT') options.limit = nonNegativeArg(args, ++i, token);
+    else if (command === 'xadd' && (token === 'IDMP' || token === 'IDMPAUTO'))
+      throw new CommandError(`ERR ${token} is unsupported in rkv. ${NO_IDEMPOTENT_PRODUCERS}`);
     else break;
   }
   options.endIndex = i;
@@ -278,7 +281,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     keys: KEY_SPECS.UPDATE,
     complexity: TRIM_COMPLEXITY,
     summary: 'Appends an entry to a stream.',
-    differs: TRIM_DIFFERENCE,
+    differs: `IDMP and IDMPAUTO are refused. ${TRIM_DIFFERENCE}`,
     handler: xadd,
   },
   {

@@ -23,6 +23,7 @@ export const RDB_VERSIONS = {
   'redis-7.0': 10,
   'redis-7.2': 11,
   'redis-7.4': 12,
+  'redis-8.8': 14,
   'valkey-9': 80,
 } as const;
 
@@ -288,6 +289,21 @@ function encodeHash(fields: Iterable<RdbField>, target: number): EncodedValue {
   return { rdbType: HASH_METADATA, version, chunks };
 }
 
+function encodeStreamFor(items: Iterable<RdbStreamItem>, target: number): EncodedValue {
+  let hasReleased = false;
+  for (const { kind } of items) hasReleased ||= kind === 'released';
+  if (hasReleased && target !== RDB_VERSIONS['redis-8.8'])
+    throw new CommandError(
+      'entries that XNACK has released need Redis 8.8; for other servers, claim them first with XAUTOCLAIM',
+      'USAGE',
+    );
+  // Each version up to that of Redis 7.2 added a revision. Of the later additions, rkv stores only released entries.
+  const version = hasReleased ? target : Math.min(target, RDB_VERSIONS['redis-7.2']);
+  const revision = hasReleased ? STREAM_TYPES.length : 1 + version - RDB_VERSIONS['redis-6.2'];
+  const rdbType = STREAM_TYPES[revision - 1] as number;
+  return { rdbType, version, chunks: encodeStream(items, revision) };
+}
+
 /**
  * Encodes a value without compression. Counts precede items, so `items` is iterated several times.
  *
@@ -296,7 +312,7 @@ function encodeHash(fields: Iterable<RdbField>, target: number): EncodedValue {
  */
 export function encodeValue(
   { type, items }: RdbValue,
-  target: number = RDB_VERSIONS['redis-7.4'],
+  target: number = RDB_VERSIONS['redis-8.8'],
 ): EncodedValue {
   switch (type) {
     case 'string':
@@ -310,12 +326,7 @@ export function encodeValue(
       return encodeHash(items, target);
     case 'ReJSON-RL':
       return plain(MODULE, [...items].flatMap(encodeDocument));
-    case 'stream': {
-      // Each version up to that of Redis 7.2 added a revision. Later ones add nothing that rkv stores.
-      const version = Math.min(target, RDB_VERSIONS['redis-7.2']);
-      const index = version - RDB_VERSIONS['redis-6.2'];
-      const rdbType = STREAM_TYPES[index] as number;
-      return { rdbType, version, chunks: encodeStream(items, index + 1) };
-    }
+    case 'stream':
+      return encodeStreamFor(items, target);
   }
 }

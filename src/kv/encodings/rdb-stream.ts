@@ -12,7 +12,7 @@ import { parseInteger } from '../../common/decimal.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { NODE_ENTRIES, type Stream, type StreamEntry } from '../types/stream.js';
-import type { Consumer, PendingEntry } from '../types/stream-group.js';
+import type { Consumer, OwnedEntry, PendingEntry, ReleasedEntry } from '../types/stream-group.js';
 import {
   encodeId,
   ID_BYTES,
@@ -51,13 +51,17 @@ export type RdbStreamItem =
   | ({ readonly kind: 'counters' } & Counters)
   | ({ readonly kind: 'group' } & Group)
   | ({ readonly kind: 'consumer' } & ConsumerTimes)
-  | ({ readonly kind: 'pending' } & PendingEntry);
+  | ({ readonly kind: 'pending' } & OwnedEntry)
+  | ({ readonly kind: 'released' } & ReleasedEntry);
 
 /** The revision of the format that added each feature. */
 const HAS_COUNTERS = 2;
 const HAS_ACTIVE_TIME = 3;
 const HAS_PRODUCERS = 4;
 const HAS_RELEASED_ENTRIES = 5;
+
+/** The defaults of Redis's IDMP-DURATION and IDMP-MAXSIZE, followed by no producers and two counters. */
+const WITHOUT_PRODUCERS = [100, 100, 0, 0, 0];
 
 const DELETED_FLAG = 1;
 const SAME_FIELDS_FLAG = 2;
@@ -131,6 +135,7 @@ class GroupEncoder {
   readonly #pending = new ByteList();
   #pendingCount = 0;
   readonly #consumers = new NameMap<ConsumerTimes & { readonly ids: ByteList }>();
+  readonly #released: Pick<ReleasedEntry, 'id' | 'order'>[] = [];
 
   constructor(group: Group) {
     this.#group = group;
@@ -143,11 +148,14 @@ class GroupEncoder {
     return consumer.ids;
   }
 
-  addPending({ id, consumer: name, deliveredAt, deliveryCount }: PendingEntry): void {
+  addPending(entry: PendingEntry): void {
+    const { id, consumer: name, deliveryCount } = entry;
+    const deliveredAt = name === null ? 0 : entry.deliveredAt;
     const count = encodeLength(BigInt.asUintN(64, deliveryCount));
     this.#pending.push(encodeId(id), encodeTime(deliveredAt), count);
     this.#pendingCount++;
-    this.addConsumer({ name, seenAt: deliveredAt, activeAt: deliveredAt }).push(encodeId(id));
+    if (name === null) this.#released.push({ id, order: entry.order });
+    else this.addConsumer({ name, seenAt: deliveredAt, activeAt: deliveredAt }).push(encodeId(id));
   }
 
   *encode(revision: number): Iterable<Uint8Array> {
@@ -161,6 +169,9 @@ class GroupEncoder {
       if (revision >= HAS_ACTIVE_TIME) yield encodeTime(activeAt);
       yield* [encodeLength(ids.bytes.length / ID_BYTES), ids.bytes];
     }
+    if (revision < HAS_RELEASED_ENTRIES) return;
+    yield encodeLength(this.#released.length);
+    for (const { id } of this.#released.sort((a, b) => a.order - b.order)) yield encodeId(id);
   }
 }
 
@@ -168,7 +179,7 @@ class GroupEncoder {
  * Pending entries must be in ID order. A stream that changed while it was read is made valid: the
  * counters are raised to cover the entries, and missing consumers are added.
  *
- * @param revision - The revision of Redis's stream format, from 1 to 3.
+ * @param revision - The revision of Redis's stream format, from 1 to 5. Released entries need 5.
  */
 export function* encodeStream(
   items: Iterable<RdbStreamItem>,
@@ -198,6 +209,7 @@ export function* encodeStream(
     yield* [...[firstId, maxDeletedId].flatMap(encodeIdParts), encodeLength(entriesAdded)];
   yield encodeLength(groups.length);
   for (const group of groups) yield* group.encode(revision);
+  if (revision >= HAS_PRODUCERS) yield* WITHOUT_PRODUCERS.map((value) => encodeLength(value));
 }
 
 function* decodeNode(reader: RdbReader): Iterable<StreamEntry> {
@@ -240,7 +252,7 @@ function* decodeNode(reader: RdbReader): Iterable<StreamEntry> {
 /** An ID, a delivery time, a delivery count, and whether the entry has been assigned. */
 const ROW_BYTES = ID_BYTES + 8 + 8 + 1;
 
-/** A group's pending entries, until each has been assigned to a consumer. */
+/** A group's pending entries, until each has been assigned to a consumer or found to be released. */
 class UnassignedEntries {
   readonly #rows: Buffer;
   count: number;
@@ -260,7 +272,7 @@ class UnassignedEntries {
   }
 
   /** Finds the entry by binary search, since Redis writes them in ID order. */
-  assign(id: Buffer, consumer: ByteKey): RdbStreamItem {
+  assign(id: Buffer): Omit<OwnedEntry, 'consumer'> {
     const rows = this.#rows;
     const isBefore = (i: number) => id.compare(rows, i * ROW_BYTES, i * ROW_BYTES + ID_BYTES) > 0;
     const low = partitionPoint(rows.length / ROW_BYTES, isBefore);
@@ -270,7 +282,7 @@ class UnassignedEntries {
     this.count--;
     const deliveredAt = row.readDoubleBE(ID_BYTES);
     const deliveryCount = row.readBigUInt64BE(ID_BYTES + 8);
-    return { kind: 'pending', id: readId(id), consumer, deliveredAt, deliveryCount };
+    return { id: readId(id), deliveredAt, deliveryCount };
   }
 }
 
@@ -294,14 +306,14 @@ function* decodeGroup(reader: RdbReader, revision: number, name: ByteKey): Itera
     const activeAt = revision >= HAS_ACTIVE_TIME ? reader.time() : seenAt;
     yield { kind: 'consumer', name, seenAt, activeAt };
     for (let left = reader.number(); left > 0; left--)
-      yield unassigned.assign(reader.take(ID_BYTES), name);
+      yield { kind: 'pending', consumer: name, ...unassigned.assign(reader.take(ID_BYTES)) };
   }
-  // XNACK leaves entries without an owner. XPENDING reports their consumer as the empty name.
   const released = revision >= HAS_RELEASED_ENTRIES ? reader.number() : 0;
   if (released !== unassigned.count) throw BAD_FORMAT;
-  if (released > 0 && !names.has(''))
-    yield { kind: 'consumer', name: '', seenAt: 0, activeAt: null };
-  for (let left = released; left > 0; left--) yield unassigned.assign(reader.take(ID_BYTES), '');
+  for (let order = 1; order <= released; order++) {
+    const { id, deliveryCount } = unassigned.assign(reader.take(ID_BYTES));
+    yield { kind: 'released', id, consumer: null, order, deliveryCount };
+  }
 }
 
 /** Skips the settings, recent IDs and statistics of XADD's IDMP option, which rkv does not have. */

@@ -4,6 +4,7 @@
  *     g group                    the group's position and counters
  *     c [group] consumer         a consumer
  *     d [group] ID               index of the dangling pending entries, whose stream entries are gone
+ *     n [group] order ID         index of the released pending entries, in the order of their release
  *     p [group] ID               a pending entry: delivered, but not acknowledged
  *     q [group] [consumer] ID    index of the pending entries by consumer
  *     r [group] time ID          index of the pending entries by delivery time
@@ -11,13 +12,18 @@
  * The index by time costs an edit for each delivery and acknowledgment, so a group has it only from its
  * first XREADGROUP with CLAIM. It may omit dangling entries.
  *
+ * XNACK releases a pending entry, which then has neither a consumer nor a delivery time. It is in the
+ * index of released entries instead of those two, and that index may also omit dangling entries.
+ *
  * The index of dangling entries may omit those before the first stream entry, so trimming need not
  * update it. Any other omission, as in a backup from rc.1, can only make ACKED trim an entry later.
  */
 
+import { NEWER_COMMANDS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { NameRange } from '../../api/key-range.js';
 import { must } from '../../common/assert.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { INT64_MAX } from '../../common/decimal.js';
 import { NameMap } from '../../common/map-key.js';
 import { CommandError } from '../handler/errors.js';
 import type { Element, Key } from '../handler/txn.js';
@@ -42,12 +48,26 @@ export interface Consumer {
   pendingCount: number;
 }
 
-export interface PendingEntry {
+export interface OwnedEntry {
   readonly id: StreamId;
   readonly consumer: ByteKey;
   readonly deliveredAt: number;
   readonly deliveryCount: bigint;
 }
+
+export interface ReleasedEntry {
+  readonly id: StreamId;
+  readonly consumer: null;
+  /** XREADGROUP claims the released entries by ascending order, and then by ID. */
+  readonly order: number;
+  readonly deliveryCount: bigint;
+}
+
+export type PendingEntry = OwnedEntry | ReleasedEntry;
+
+/** The count saturates, so that the maximum, with which XNACK FATAL marks an entry, survives a delivery. */
+export const nextDeliveryCount = (count: bigint): bigint =>
+  count < INT64_MAX ? count + 1n : count;
 
 export interface PendingQuery {
   readonly start?: StreamId;
@@ -71,6 +91,8 @@ const PENDING_STEPS = 100;
 const GROUP_BYTES = 40;
 const CONSUMER_BYTES = 24;
 const PENDING_HEADER_BYTES = 16;
+/** Stored as the delivery time of a released entry, whose order then takes the place of the consumer. */
+const RELEASED = -Infinity;
 const TIME_BYTES = 8;
 /** Makes negative times sort first. */
 const TIME_BIAS = 2n ** 63n;
@@ -119,22 +141,22 @@ function decodeConsumer(name: ByteKey, value: Uint8Array): Consumer {
   };
 }
 
-function encodePending({ consumer, deliveredAt, deliveryCount }: PendingEntry): Buffer {
-  const bytes = Buffer.allocUnsafe(PENDING_HEADER_BYTES + consumer.length);
-  bytes.writeDoubleBE(deliveredAt, 0);
-  bytes.writeBigInt64BE(BigInt.asIntN(64, deliveryCount), 8);
-  bytes.write(consumer, 16, 'latin1');
+function encodePending(entry: PendingEntry): Buffer {
+  const bytes = Buffer.allocUnsafe(PENDING_HEADER_BYTES + (entry.consumer?.length ?? TIME_BYTES));
+  bytes.writeDoubleBE(entry.consumer === null ? RELEASED : entry.deliveredAt, 0);
+  bytes.writeBigInt64BE(BigInt.asIntN(64, entry.deliveryCount), 8);
+  if (entry.consumer === null) bytes.writeDoubleBE(entry.order, 16);
+  else bytes.write(entry.consumer, 16, 'latin1');
   return bytes;
 }
 
 export function decodePending(id: StreamId, value: Uint8Array): PendingEntry {
   const bytes = asBuffer(value);
-  return {
-    id,
-    deliveredAt: bytes.readDoubleBE(0),
-    deliveryCount: bytes.readBigInt64BE(8),
-    consumer: bytes.toString('latin1', 16),
-  };
+  const deliveredAt = bytes.readDoubleBE(0);
+  const deliveryCount = bytes.readBigInt64BE(8);
+  return deliveredAt === RELEASED
+    ? { id, consumer: null, order: bytes.readDoubleBE(16), deliveryCount }
+    : { id, consumer: bytes.toString('latin1', 16), deliveredAt, deliveryCount };
 }
 
 function nameWithTime(prefix: ByteKey, time: number, id: StreamId): ByteKey {
@@ -157,6 +179,7 @@ export function mapGroupTimes(
   }
   if (name.startsWith('p') && value.length >= PENDING_HEADER_BYTES) {
     const entry = decodePending(0n, value);
+    if (entry.consumer === null) return { name, value };
     return { name, value: encodePending({ ...entry, deliveredAt: convert(entry.deliveredAt) }) };
   }
   if (!name.startsWith('c') || value.length !== CONSUMER_BYTES) return { name, value };
@@ -179,10 +202,13 @@ export class ConsumerGroup {
   readonly #consumerPrefix: ByteKey;
   readonly #danglingPrefix: ByteKey;
   readonly #pendingPrefix: ByteKey;
+  readonly #releasedPrefix: ByteKey;
   readonly #timePrefix: ByteKey;
   #hasTimeIndex: boolean;
   /** Looked up once, so that a large XACK does not search an empty index for each ID. */
   #hasDangling: boolean | undefined;
+  /** The highest order of a released entry. Looked up by the first release. */
+  #lastOrder: number | undefined;
   readonly #openConsumers = new NameMap<Consumer>();
   /**
    * Whether each changed element of the indexes is to exist. `save` writes them together,
@@ -197,6 +223,7 @@ export class ConsumerGroup {
     this.#consumerPrefix = `c${scope(name)}`;
     this.#danglingPrefix = `d${scope(name)}`;
     this.#pendingPrefix = `p${scope(name)}`;
+    this.#releasedPrefix = `n${scope(name)}`;
     this.#timePrefix = `r${scope(name)}`;
     this.#hasTimeIndex = value.length > GROUP_BYTES;
     const stored = decodeGroup(value);
@@ -266,7 +293,7 @@ export class ConsumerGroup {
   }
 
   destroy(): void {
-    for (const kind of 'cdpqr') {
+    for (const kind of 'cdnpqr') {
       const { from, to } = prefixRange(kind + scope(this.name));
       this.#key.deleteRange(this.#key.rank(from), this.#key.rank(to));
     }
@@ -349,30 +376,34 @@ export class ConsumerGroup {
     );
   }
 
-  /** Returns the pending entries that were delivered by `time` and are still in the stream, longest idle first. */
+  /**
+   * Returns the released entries, and then those that were delivered by `time`, longest idle first.
+   * Leaves out the ones that are gone from the stream.
+   */
   claimable(time: number, limit: number): PendingEntry[] {
     if (!this.#hasTimeIndex && this.stream.length > 0) {
-      this.#key.addElements(
-        Array.from(this.pendingEntries({ start: this.stream.firstId }), ({ deliveredAt, id }) => ({
-          name: nameWithTime(this.#timePrefix, deliveredAt, id),
-          value: EMPTY_BYTES,
-        })),
-      );
+      const index: Element[] = [];
+      for (const entry of this.pendingEntries({ start: this.stream.firstId }))
+        if (entry.consumer !== null)
+          index.push({ name: this.#claimName(entry), value: EMPTY_BYTES });
+      this.#key.addElements(index);
     }
     this.#hasTimeIndex = true;
     const entries: PendingEntry[] = [];
-    for (const { name } of this.#key.range(this.#deliveredBy(time))) {
-      if (entries.length === limit) break;
-      const id = idInName(name);
-      if (this.stream.has(id)) entries.push(must(this.pendingEntry(id), 'indexed pending entry'));
-      else this.#indexChanges.set(name, false);
-    }
+    for (const range of [prefixRange(this.#releasedPrefix), this.#deliveredBy(time)])
+      for (const { name } of this.#key.range(range)) {
+        if (entries.length === limit) break;
+        const id = idInName(name);
+        if (this.stream.has(id)) entries.push(must(this.pendingEntry(id), 'indexed pending entry'));
+        else this.#indexChanges.set(name, false);
+      }
     return entries;
   }
 
   /** An upper bound on the length of `claimable`. It is 0 once that has found nothing and the group is saved. */
   countClaimable(time: number): number {
-    return this.#hasTimeIndex ? this.#count(this.#deliveredBy(time)) : this.pendingCount;
+    if (!this.#hasTimeIndex) return this.pendingCount;
+    return this.#count(prefixRange(this.#releasedPrefix)) + this.#count(this.#deliveredBy(time));
   }
 
   /** The first time in the index by time, or null. */
@@ -381,18 +412,34 @@ export class ConsumerGroup {
     return first === undefined ? null : timeInName(first.name);
   }
 
-  /** Adds, updates or reassigns a pending entry. Its consumer must exist. */
+  /** Adds, updates or reassigns a pending entry. Its consumer, if it has one, must exist. */
   putPending(entry: PendingEntry): void {
     const { id, consumer } = entry;
+    if (consumer === null)
+      this.stream.txn.requireClusterVersion(
+        NEWER_COMMANDS_CLUSTER_VERSION,
+        'an entry that XNACK has released',
+      );
     const old = this.#key.putElement(nameWithId(this.#pendingPrefix, id), encodePending(entry));
     const previous = old && decodePending(id, old);
-    if (previous !== null) this.#indexByTime(previous, false);
-    this.#indexByTime(entry, true);
+    if (previous !== null) this.#indexForClaims(previous, false);
+    this.#indexForClaims(entry, true);
     if (previous?.consumer === consumer) return;
     if (previous !== null) this.#unassign(previous);
+    this.pendingCount++;
+    if (consumer === null) return;
     this.#indexChanges.set(nameWithId(this.#indexPrefix(consumer), id), true);
     must(this.consumer(consumer), 'consumer').pendingCount++;
-    this.pendingCount++;
+  }
+
+  /** Makes an entry pending without a consumer, to be claimed after those that were released before. */
+  release(id: StreamId, deliveryCount: bigint): void {
+    if (this.#lastOrder === undefined) {
+      const range = { ...prefixRange(this.#releasedPrefix), limit: 1, reverse: true };
+      const [last] = this.#key.range(range);
+      this.#lastOrder = last === undefined ? 0 : timeInName(last.name);
+    }
+    this.putPending({ id, consumer: null, order: ++this.#lastOrder, deliveryCount });
   }
 
   /** Removes a pending entry. Returns whether it existed. */
@@ -401,15 +448,22 @@ export class ConsumerGroup {
     if (old === null) return false;
     const entry = decodePending(id, old);
     this.#unassign(entry);
-    this.#indexByTime(entry, false);
+    this.#indexForClaims(entry, false);
     this.#hasDangling ??= this.#count(prefixRange(this.#danglingPrefix)) > 0;
     if (this.#hasDangling) this.#indexChanges.set(nameWithId(this.#danglingPrefix, id), false);
     return true;
   }
 
-  #indexByTime({ deliveredAt, id }: PendingEntry, exists: boolean): void {
-    if (this.#hasTimeIndex)
-      this.#indexChanges.set(nameWithTime(this.#timePrefix, deliveredAt, id), exists);
+  /** The entry's name in the index that `claimable` finds it in. */
+  #claimName(entry: PendingEntry): ByteKey {
+    return entry.consumer === null
+      ? nameWithTime(this.#releasedPrefix, entry.order, entry.id)
+      : nameWithTime(this.#timePrefix, entry.deliveredAt, entry.id);
+  }
+
+  #indexForClaims(entry: PendingEntry, exists: boolean): void {
+    if (this.#hasTimeIndex || entry.consumer === null)
+      this.#indexChanges.set(this.#claimName(entry), exists);
   }
 
   #deliveredBy(time: number): BoundedRange {
@@ -421,9 +475,10 @@ export class ConsumerGroup {
   }
 
   #unassign({ id, consumer }: PendingEntry): void {
+    this.pendingCount--;
+    if (consumer === null) return;
     this.#indexChanges.set(nameWithId(this.#indexPrefix(consumer), id), false);
     must(this.consumer(consumer), 'consumer').pendingCount--;
-    this.pendingCount--;
   }
 
   #indexPrefix(consumer: ByteKey): ByteKey {

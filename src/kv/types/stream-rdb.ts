@@ -29,7 +29,9 @@ function* dumpStream(txn: Txn, stream: Stream): Iterable<RdbStreamItem> {
         activeAt: activeAt === null ? null : toUnix(activeAt),
       };
     for (const entry of group.pendingEntries({}))
-      yield { kind: 'pending', ...entry, deliveredAt: toUnix(entry.deliveredAt) };
+      yield entry.consumer === null
+        ? { kind: 'released', ...entry }
+        : { kind: 'pending', ...entry, deliveredAt: toUnix(entry.deliveredAt) };
   }
 }
 
@@ -66,7 +68,8 @@ export const STREAM_TYPE: ValueType<'stream'> = {
       } else if (item.kind === 'consumer') {
         const consumer = must(group, 'group').ensureConsumer(item.name, fromUnix(item.seenAt));
         consumer.activeAt = item.activeAt === null ? null : fromUnix(item.activeAt);
-      } else must(group, 'group').putPending({ ...item, deliveredAt: fromUnix(item.deliveredAt) });
+      } else if (item.kind === 'released') must(group, 'group').putPending(item);
+      else must(group, 'group').putPending({ ...item, deliveredAt: fromUnix(item.deliveredAt) });
     }
     group?.save();
     for (const restored of ConsumerGroup.all(stream))

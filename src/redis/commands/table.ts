@@ -1,7 +1,10 @@
 /** The specs of all implemented RESP commands. */
 
 import { BACKUP, CATEGORIES, CLUSTER_ADMIN } from '../../api/acl-rules.js';
-import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import {
+  NEWER_COMMANDS_CLUSTER_VERSION,
+  SEARCH_CLUSTER_VERSION,
+} from '../../api/cluster-versions.js';
 import { needsClusterVersion } from '../../common/errors.js';
 import type { RespSpec } from '../registry.js';
 import { ACL } from './acl.js';
@@ -74,8 +77,20 @@ export function checkCommandRule(rule: string): string | null {
   return CONTAINERS.has(name) ? unknown : null;
 }
 
-/** Like `checkCommandRule`, for the rules that would keep a node of 1.0.0 from changing their user. */
-export const checkSearchRule = (rule: string, clusterVersion: number): string | null =>
-  clusterVersion < SEARCH_CLUSTER_VERSION && /^.(@search$|ft\.)/.test(rule)
-    ? needsClusterVersion('a rule for search commands', SEARCH_CLUSTER_VERSION, clusterVersion)
-    : null;
+/** The rules that name what a cluster version has added, newest first. */
+const GATED_RULES: readonly (readonly [pattern: RegExp, version: number, subject: string])[] = [
+  [
+    /^.(increx|xnack|ft\.(aggregate|alias\w+|alter|cursor|tagvals))(\||$)/,
+    NEWER_COMMANDS_CLUSTER_VERSION,
+    'a rule for this command',
+  ],
+  [/^.(@search$|ft\.)/, SEARCH_CLUSTER_VERSION, 'a rule for search commands'],
+];
+
+/** Like `checkCommandRule`, for the rules that would keep an older node from changing their user. */
+export function checkRuleVersion(rule: string, clusterVersion: number): string | null {
+  for (const [pattern, version, subject] of GATED_RULES)
+    if (clusterVersion < version && pattern.test(rule))
+      return needsClusterVersion(subject, version, clusterVersion);
+  return null;
+}

@@ -35,7 +35,7 @@ import {
   toScore,
 } from '../migrate/records.js';
 import { inTreeOrder } from '../migrate/tree-order.js';
-import { toCount, toIdText } from '../migrate/types/stream.js';
+import { toCount, toIdText, toPendingItem } from '../migrate/types/stream.js';
 import {
   fitsOneTransaction,
   planWrite,
@@ -116,17 +116,8 @@ function* streamItems(key: WholeKey, toUnix: ToUnix): Generator<StreamItem> {
     };
     for (const { name } of consumersOf(groupName))
       yield { kind: 'consumer', group, consumer: fromByteKey(splitScopedName(name).rest) };
-    for (const { name, value } of pendingOf(groupName)) {
-      const { id, consumer, deliveredAt, deliveryCount } = decodePending(idInName(name), value);
-      yield {
-        kind: 'pending',
-        group,
-        consumer: fromByteKey(consumer),
-        id: toIdText(id),
-        deliveredAt: formatTimestamp(toUnix(deliveredAt)) as string,
-        deliveryCount: toCount(deliveryCount),
-      };
-    }
+    for (const { name, value } of pendingOf(groupName))
+      yield toPendingItem(group, decodePending(idInName(name), value), toUnix);
   }
 }
 

@@ -56,8 +56,16 @@ const StreamItem = Type.Union(
       deliveredAt: Type.String(),
       deliveryCount: Count,
     }),
+    /** A pending entry that XNACK has released. Those of a group are claimed by ascending `order`. */
+    strict({
+      kind: Type.Literal('released'),
+      group: JsonBytes,
+      id: StreamId,
+      order: Count,
+      deliveryCount: Count,
+    }),
   ],
-  { description: 'a valid item of kind entry, counters, group, consumer or pending' },
+  { description: 'a valid item of kind entry, counters, group, consumer, pending or released' },
 );
 
 const KEY_PROPERTIES = {

@@ -1,8 +1,9 @@
 /** Runs commands on the in-memory keyspace and on Redis, for comparison in RESP3. */
 import { afterAll, beforeAll, beforeEach } from 'vitest';
-import { isArrayReply, type Reply } from '../../../src/api/reply.js';
+import { inProtocol, isArrayReply, type Reply } from '../../../src/api/reply.js';
 import { toByteKey } from '../../../src/common/bytes.js';
 import { formatDouble } from '../../../src/common/double.js';
+import type { EpochMs } from '../../../src/common/time.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
 import { command, longBudget, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { RawClient, type Tokens } from '../../redis/differential/raw-client.js';
@@ -17,6 +18,7 @@ function toResp3(reply: Reply): string {
   if (isArrayReply(reply)) return `*${reply.length}\r\n${reply.map(toResp3).join('')}`;
   if (reply.kind === 'null-array') return toResp3(null);
   if (reply.kind === 'error') return `-${reply.text}\r\n`;
+  if (reply.kind === 'by-protocol') return toResp3(inProtocol(reply, 3));
   if (reply.kind === 'double') return `,${formatDouble(reply.value)}\r\n`;
   const header = reply.kind === 'set' ? `~${reply.items.length}` : `%${reply.items.length / 2}`;
   return `${header}\r\n${reply.items.map(toResp3).join('')}`;
@@ -33,6 +35,7 @@ export function useReference(program?: string): {
   let keyspace: MemoryKeyspace;
   const reset = async (): Promise<void> => {
     keyspace = new MemoryKeyspace();
+    keyspace.now = Date.now() as EpochMs;
     keyspace.budget = longBudget();
     await client.call(['FLUSHALL']);
   };

@@ -14,6 +14,7 @@ const CHOICES: Record<string, readonly string[]> = {
   n: ['0', '1', '2', '3', '5', '20'],
   policy: ['KEEPREF', 'DELREF', 'ACKED', 'ACKED'],
   operator: ['=', '~'],
+  mode: ['SILENT', 'FAIL', 'fail', 'FATAL'],
   idle: ['0', '0', '3600000'],
 };
 const JUNK = [
@@ -84,6 +85,10 @@ const REDIS_8_TEMPLATES = [
   'XREADGROUP GROUP group consumer CLAIM idle STREAMS key id',
   'XCLAIM key group consumer 0 id TIME past [FORCE]',
   'XCLAIM a g consumer 0 id TIME past FORCE',
+  'XNACK a g mode IDS 3 id id id [RETRYCOUNT n] [FORCE]',
+  'XNACK a g mode FORCE IDS 2 id id',
+  'XNACK key group mode [RETRYCOUNT n] IDS n id [id]',
+  'XAUTOCLAIM key group consumer idle start [COUNT n] [JUSTID]',
 ];
 const SETUP = [
   'SET text v',
@@ -158,6 +163,9 @@ function compareWith(program: string, templates: readonly string[]): void {
           ]).flat(),
         );
         await swapDumps();
+        // Only a claim shows whether the dumps have kept the order of the released entries.
+        if (program === REDIS_8)
+          await expectSame([`XREADGROUP GROUP g c CLAIM ${10 ** 12} STREAMS a >`.split(' ')]);
       }
     });
   }

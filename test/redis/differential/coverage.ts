@@ -66,6 +66,8 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   ...testedIn('test/integration/rdb.test.ts', ['save', 'bgsave', 'bgrewriteaof', 'sync', 'psync']),
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
   'rkv.xsetpending': ['test/tools/migrate/import.test.ts', 'pending entry whose'],
+  'rkv.xsetreleased': ['test/tools/migrate/import.test.ts', 'released entries'],
+  increx: ['test/integration/handlers/newer-commands.test.ts', 'INCREX'],
   'rkv.ready': ['test/kv/commands/rkv.test.ts', 'rkv.ready'],
   'rkv.scripts': ['test/cluster/router/script-router.test.ts', 'fetches a script'],
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],

@@ -15,6 +15,7 @@ import { canRun } from '../../support/dependencies.js';
 export const REDIS_SERVER = canRun('sh', ['-c', 'redis-server --version | grep -F v=7.2.']);
 /** The reference for commands and options that Redis 7.2 lacks. */
 export const REDIS_8 = 'redis-server-8.8';
+export const VALKEY_9 = 'valkey-server-9';
 export const hasServer = (program: string): boolean => canRun(program, ['--version']);
 export const REDIS_CLI = canRun('redis-cli', ['--version']);
 export const REDIS_BENCHMARK = canRun('redis-benchmark', ['--version']);

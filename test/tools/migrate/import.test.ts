@@ -169,6 +169,26 @@ it('restores a pending entry whose stream entry is gone', async () => {
   expect(keyspace.run('xpending', 'k', 'g', '-', '+', 9)).toEqual([['1-0', 'c', 5000, 3n]]);
 });
 
+it('restores released entries in their order, with the mark of XNACK FATAL', async () => {
+  const released = { kind: 'released', group: 'g' };
+  await run(
+    inParts(
+      'stream',
+      ...['1-0', '2-0'].map((id) => ({ kind: 'entry', id, fields: ['f', 'v'] })),
+      { kind: 'group', group: 'g', lastDeliveredId: '2-0', entriesRead: null },
+      { ...released, id: '1-0', order: 8, deliveryCount: 0 },
+      { ...released, id: '2-0', order: 7, deliveryCount: Number.MAX_SAFE_INTEGER },
+    ),
+  );
+  expect(keyspace.run('xreadgroup', 'GROUP', 'g', 'c', 'CLAIM', 9, 'STREAMS', 'k', '>')).toEqual([
+    'k',
+    [
+      ['2-0', ['f', 'v'], keyspace.now, 2n ** 63n - 1n],
+      ['1-0', ['f', 'v'], keyspace.now, 0n],
+    ],
+  ]);
+});
+
 const ENTRY = { kind: 'entry', id: '1-0', fields: ['f', 'v'] };
 const COUNTERS = { kind: 'counters', lastId: '1-0', entriesAdded: 1, maxDeletedId: '0-0' };
 const GROUP = { kind: 'group', group: 'g', lastDeliveredId: '1-0', entriesRead: 1 };

@@ -168,10 +168,18 @@ it('skips metadata, empty collections and extra databases', async () => {
 
 it.each([
   ['type or opcode 99 of RDB version 14 is not supported', fileOf('630161')],
-  ['compact hashes', fileOf('f200010166', 'REDIS0015')],
   ['partial data of an unfinished slot migration', fileOf('f30161', 'VALKEY080')],
   ['file is damaged or truncated: invalid data near byte 10', fileOf('ff00')],
 ])('reports "%s"', (message, bytes) => expect(load(bytes)).rejects.toThrow(message));
+
+it('advises an import from the server for compact hashes, even if it may skip keys', async () => {
+  const options = { ...OPTIONS, onUnsupported: () => undefined };
+  const records = readRdb(fileOf('f200010166', 'REDIS0015'), 'file', options);
+  await expect(records[Symbol.asyncIterator]().next()).rejects.toMatchObject({
+    message: expect.stringContaining('compact hashes'),
+    details: { hint: expect.stringContaining('rkv import --from URL') },
+  });
+});
 
 const moduleAux = (type: string, fields: string): string =>
   `f781${Buffer.from(`${type}AA`, 'base64url').toString('hex')}0202${fields}00`;

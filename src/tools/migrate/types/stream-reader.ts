@@ -2,7 +2,7 @@
 import { toPairs } from '../../../api/reply.js';
 import { formatId, MAX_ID, parseId } from '../../../kv/types/stream-id.js';
 import { OMISSIONS } from '../omissions.js';
-import { type StreamItem, toJsonBytes } from '../records.js';
+import { type JsonBytes, type StreamItem, toJsonBytes } from '../records.js';
 import type { SourceKey } from '../source-key.js';
 
 /** Decodes a map, which is flat in RESP2 and a list of pairs in rkv's client. */
@@ -84,16 +84,21 @@ async function* readGroup(
     group,
     consumer: toJsonBytes(toProperties(consumer).name as Buffer),
   }));
-  for await (const entries of byId<[Buffer, Buffer, number, number]>(source, (start, count) =>
+  for await (const rows of byId<PendingRow>(source, (start, count) =>
     call('XPENDING', key, name, start, '+', count),
   )) {
-    yield entries.map(([id, consumer, idleMs, deliveryCount]) => ({
-      kind: 'pending',
-      group,
-      consumer: toJsonBytes(consumer),
-      id: id.toString(),
-      deliveredAt: new Date(Date.now() - idleMs).toISOString(),
-      deliveryCount: Number(deliveryCount),
-    }));
+    yield rows.map((row) => fromPendingRow(group, row));
   }
+}
+
+/** A row of XPENDING. The idle time of an entry that XNACK has released is -1. */
+type PendingRow = [id: Buffer, consumer: Buffer, idleMs: number, deliveryCount: number | bigint];
+
+function fromPendingRow(group: JsonBytes, [idText, name, idleMs, count]: PendingRow): StreamItem {
+  const id = idText.toString();
+  const deliveryCount = Math.min(Number(count), Number.MAX_SAFE_INTEGER);
+  // No command shows the order of release, so these entries will be claimed by ID.
+  if (idleMs < 0) return { kind: 'released', group, id, order: 0, deliveryCount };
+  const deliveredAt = new Date(Date.now() - idleMs).toISOString();
+  return { kind: 'pending', group, consumer: toJsonBytes(name), id, deliveredAt, deliveryCount };
 }

@@ -2,9 +2,10 @@ import { createHash, hash } from 'node:crypto';
 import { formatTimestamp } from '../../../api/kv-json.js';
 import { bulk } from '../../../api/reply.js';
 import { fromByteKey, toByteKey } from '../../../common/bytes.js';
+import { INT64_MAX } from '../../../common/decimal.js';
 import { RkvError } from '../../../common/errors.js';
 import type { RdbStreamItem } from '../../../kv/encodings/rdb-stream.js';
-import { MAX_NAME_BYTES } from '../../../kv/types/stream-group.js';
+import { MAX_NAME_BYTES, type PendingEntry } from '../../../kv/types/stream-group.js';
 import { formatId, parseId, tryParseId } from '../../../kv/types/stream-id.js';
 import { type Operation, operation, toName, toValue } from '../operations.js';
 import {
@@ -21,6 +22,24 @@ import type { RecordOf, ValueType } from './value-type.js';
 
 export const toCount = (count: bigint): number => Math.min(Number(count), Number.MAX_SAFE_INTEGER);
 export const toIdText = (id: bigint): string => formatId(id).toString();
+
+/** The highest count of a record stands for the highest of Redis, with which XNACK FATAL marks an entry. */
+const fromDeliveryCount = (count: number): bigint =>
+  count === Number.MAX_SAFE_INTEGER ? INT64_MAX : BigInt(count);
+
+/** @param toUnix - Converts the entry's delivery time. */
+export function toPendingItem(
+  group: Uint8Array,
+  entry: PendingEntry,
+  toUnix = (time: number): number => time,
+): StreamItem {
+  const [id, deliveryCount] = [toIdText(entry.id), toCount(entry.deliveryCount)];
+  if (entry.consumer === null)
+    return { kind: 'released', group, id, order: entry.order, deliveryCount };
+  const deliveredAt = formatTimestamp(toUnix(entry.deliveredAt)) as string;
+  const consumer = fromByteKey(entry.consumer);
+  return { kind: 'pending', group, consumer, id, deliveredAt, deliveryCount };
+}
 
 function* toStreamItems(items: Iterable<RdbStreamItem>): Iterable<StreamItem> {
   let group: Uint8Array = Buffer.alloc(0);
@@ -39,15 +58,7 @@ function* toStreamItems(items: Iterable<RdbStreamItem>): Iterable<StreamItem> {
       const entriesRead = typeof item.entriesRead === 'bigint' ? toCount(item.entriesRead) : null;
       yield { kind, group, lastDeliveredId: toIdText(item.lastDeliveredId), entriesRead };
     } else if (kind === 'consumer') yield { kind, group, consumer: fromByteKey(item.name) };
-    else
-      yield {
-        kind,
-        group,
-        consumer: fromByteKey(item.consumer),
-        id: toIdText(item.id),
-        deliveredAt: formatTimestamp(item.deliveredAt) as string,
-        deliveryCount: toCount(item.deliveryCount),
-      };
+    else yield toPendingItem(group, item);
   }
 }
 
@@ -81,7 +92,15 @@ function fromStreamItem(item: StreamItem, now: number): RdbStreamItem {
         consumer: toByteKey(fromJsonBytes(item.consumer)),
         id: toId(item.id),
         deliveredAt: parseTime(item.deliveredAt),
-        deliveryCount: BigInt(item.deliveryCount),
+        deliveryCount: fromDeliveryCount(item.deliveryCount),
+      };
+    case 'released':
+      return {
+        kind,
+        consumer: null,
+        id: toId(item.id),
+        order: item.order,
+        deliveryCount: fromDeliveryCount(item.deliveryCount),
       };
   }
 }
@@ -121,7 +140,15 @@ function streamOperation(item: StreamItem): Operation {
         toName(item.consumer),
         item.id,
         parseTime(item.deliveredAt),
-        item.deliveryCount,
+        `${fromDeliveryCount(item.deliveryCount)}`,
+      );
+    case 'released':
+      return operation(
+        'rkv.xsetreleased',
+        toName(item.group),
+        item.id,
+        item.order,
+        `${fromDeliveryCount(item.deliveryCount)}`,
       );
   }
 }
@@ -162,6 +189,8 @@ function isValidStream(items: readonly StreamItem[]): boolean {
       groups.add(group);
       return group.length <= MAX_NAME_BYTES && parse(item.lastDeliveredId) >= 0n;
     }
+    // Whether the cluster's version allows a released entry is unknown here.
+    if (item.kind === 'released') return false;
     if (item.kind === 'pending' && parse(item.id) < 0n) return false;
     return groups.has(group) && toName(item.consumer).length <= MAX_NAME_BYTES;
   });
@@ -183,6 +212,7 @@ export async function digestStream(
       else if (item.kind === 'counters') value.update(item.lastId);
       else if (item.kind === 'group') addToGroups(item.group, item.lastDeliveredId);
       else if (item.kind === 'pending') addToGroups(item.group, item.id, item.consumer);
+      else if (item.kind === 'released') addToGroups(item.group, item.id, null);
     }
   return { value: value.digest('hex'), groups };
 }
