@@ -38,8 +38,14 @@ async function startProcess(
 }
 
 /** One unreplicated Redis process. */
-export const startRedis = (context: BenchContext): Promise<RespServer> =>
-  startProcess(context, 'redis-server', '--appendonly yes --appendfsync always --save '.split(' '));
+export const startRedis = (
+  context: BenchContext,
+  args: readonly string[] = [],
+): Promise<RespServer> =>
+  startProcess(context, 'redis-server', [
+    ...'--appendonly yes --appendfsync always --save '.split(' '),
+    ...args,
+  ]);
 
 /** One unreplicated Kvrocks process. */
 export const startKvrocks = (context: BenchContext): Promise<RespServer> =>

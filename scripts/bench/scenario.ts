@@ -9,9 +9,9 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `archive`, `cold`, `soak`, `endurance` and `commands` scenarios. */
+  /** Overrides the number of keys in the `archive`, `cold`, `soak`, `endurance`, `commands` and `search` scenarios. */
   readonly keys?: number | undefined;
-  /** These three override the cluster size, container size and time per measurement in `cold`. */
+  /** These three override the cluster size, container size and time per measurement in `cold` and `search`. */
   readonly nodeCount?: number | undefined;
   /** Also limits each node of `soak`, `endurance` and `aging`. */
   readonly memoryMib?: number | undefined;

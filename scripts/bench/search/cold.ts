@@ -1,4 +1,4 @@
-/** Builds an index over more documents than fit in memory, while other clients read and write. */
+/** Builds an index over a million documents in a small container, while other clients read and write. */
 import assert from 'node:assert/strict';
 import { residentMb, timeMs, waitUntilIdle } from '../../lib/process.js';
 import { runStreams } from '../cold/clients.js';
@@ -7,14 +7,14 @@ import { RkvServer } from '../cold/servers.js';
 import { type CommandArgs, connectPool } from '../resp-client.js';
 import type { Scenario } from '../scenario.js';
 import {
-  BROAD_QUERIES,
   createIndex,
-  customerQuery,
-  regionQuery,
+  keyOf,
+  relativeIndexSize,
   sendAll,
-  setOrder,
+  setProduct,
+  timeQueries,
   waitForIndex,
-} from './orders.js';
+} from './products.js';
 
 const TIMEOUT_MS = 120_000;
 const HOUR_MS = 3_600_000;
@@ -28,6 +28,7 @@ export const COLD_SEARCH_SCENARIO: Scenario = {
     scope,
     root,
     quick,
+    cases,
     keys = quick ? 2000 : 1_000_000,
     nodeCount = 1,
     memoryMib = 512,
@@ -39,18 +40,18 @@ export const COLD_SEARCH_SCENARIO: Scenario = {
     const server = new RkvServer({ scope, dir, memoryMib, containers }, root, nodeCount);
     const pids = () => server.processes.map(({ pid }) => pid!);
     const loaders = await connectPool(scope, await server.ensureRunning(), 4, TIMEOUT_MS);
-    await sendAll(loaders, keys, setOrder('order:', keys));
+    await sendAll(loaders, keys, (id) => setProduct(id, keys));
     await waitUntilIdle(pids());
 
     let address = await server.restart();
     let next = 0;
-    const anyOrder = () => `order:${(++next * 7919) % keys}`;
+    const anyProduct = () => keyOf((++next * 7919) % keys);
     const bystanders = async (name: string, durationMs: number, until?: Promise<unknown>) => {
       const [reads, writes] = await runStreams(
         { scope, address, durationMs, ...(until && { until }) },
         { connections: 16, callers: 16 },
         [
-          { nextCommand: (): CommandArgs => ['JSON.GET', anyOrder()], arrivalsPerSecond: 200 },
+          { nextCommand: (): CommandArgs => ['HGETALL', anyProduct()], arrivalsPerSecond: 200 },
           {
             nextCommand: (): CommandArgs => ['SET', `other:${next % 1000}`, 'v'],
             arrivalsPerSecond: 200,
@@ -62,11 +63,11 @@ export const COLD_SEARCH_SCENARIO: Scenario = {
         { workload: `writes ${name}`, metrics: writes! },
       ];
     };
-    yield* await bystanders('without an index', quick ? 500 : 15_000);
+    yield* await bystanders('without an index', quick ? 500 : 10_000);
 
     const [connection] = await connectPool(scope, address, 1, TIMEOUT_MS);
-    assert.equal(await connection!.callWithArgs(createIndex('orders', 'order:')), '+OK');
-    const backfill = timeMs(() => waitForIndex(connection!, 'orders'));
+    assert.equal(await connection!.callWithArgs(createIndex('products', 'product:')), '+OK');
+    const backfill = timeMs(() => waitForIndex(connection!, 'products'));
     yield* await bystanders('during the backfill', HOUR_MS, backfill);
     const peakMb = Math.max(...pids().map((pid) => residentMb(pid, 'VmHWM')));
     yield {
@@ -79,19 +80,16 @@ export const COLD_SEARCH_SCENARIO: Scenario = {
     const pool = await connectPool(scope, address, 1, TIMEOUT_MS);
     yield {
       workload: 'first query after a restart',
-      metrics: { ms: await timeMs(() => waitForIndex(pool[0]!, 'orders')) },
+      metrics: { ms: await timeMs(() => waitForIndex(pool[0]!, 'products')) },
     };
-    for (const [workload, count, query] of [
-      ['cold query, 10 matches', 200, customerQuery],
-      ['cold query, 1,000 matches', 20, regionQuery],
-    ] as const) {
-      const ms = await timeMs(() => sendAll(pool, count, (i) => query(i, keys), 1));
-      yield { workload, metrics: { ms: ms / count } };
-    }
-    for (const [name, query] of Object.entries(BROAD_QUERIES)) {
-      const ms = await timeMs(() => sendAll(pool, 1, () => query));
-      yield { workload: `cold query, ${name}`, metrics: { ms } };
-    }
+    yield* timeQueries(pool[0]!, { count: keys, cases, durationMs: quick ? 0 : 500 }, 'restarted');
+    yield {
+      workload: 'after the queries',
+      metrics: {
+        'index ÷ data': await relativeIndexSize(pool[0]!, keys),
+        'peak RSS MB': Math.max(...pids().map((pid) => residentMb(pid, 'VmHWM'))),
+      },
+    };
     assert(
       containers.every((container) => container.oomKills() === 0),
       'a node has run out of memory',

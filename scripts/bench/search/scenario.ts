@@ -1,224 +1,168 @@
-/** What queries and indexed writes cost, in CPU time of all three nodes, next to a GET and an unindexed write. */
-import { readFileSync } from 'node:fs';
+/** Loads and queries a catalog of products, on rkv and on RediSearch 1.2. A full scan checks every total. */
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createPrng } from '../../../src/common/prng.js';
 import { TempCluster } from '../../lib/cluster.js';
-import { cpuTimeMs, timeMs, waitUntilIdle } from '../../lib/process.js';
-import { runStreams } from '../cold/clients.js';
+import { cpuTimeMs, residentMb, timeMs, waitUntilIdle } from '../../lib/process.js';
 import { type CommandArgs, connectPool, type RespClient } from '../resp-client.js';
+import { startRedis } from '../resp-servers.js';
 import type { BenchContext, Sample, Scenario } from '../scenario.js';
+import { contention } from './contention.js';
 import {
-  BROAD_QUERIES,
   createIndex,
-  customerQuery,
-  order,
-  regionQuery,
+  fieldsOf,
+  keyOf,
+  QUERIES,
+  relativeIndexSize,
+  SCHEMA,
   sendAll,
-  setOrder,
+  setProduct,
+  timeCommand,
+  timeQueries,
   waitForIndex,
-} from './orders.js';
+} from './products.js';
 
-const TIMEOUT_MS = 60_000;
+/** Where Debian's `redis-redisearch` installs it. */
+const REDISEARCH_MODULE = '/usr/lib/redis/modules/redisearch.so';
+const TIMEOUT_MS = 120_000;
+const LOADERS = 4;
+/** The last update restores each document, so that the totals are those of a fresh index. */
+const UPDATE_VERSIONS = [1, 2, 3, 4, 0];
 const DIMENSIONS = 1536;
-const STRING_KEYS = 10_000;
 /** Longer than the age at which changes are flushed, and then indexed. */
 const FLUSH_MS = 1200;
 
-/** The CPU time of the processes' main threads, in milliseconds. */
-const eventLoopMs = (pids: readonly number[]): number =>
-  pids.reduce(
-    (sum, pid) => sum + Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10) / 1e6,
-    0,
-  );
-
-function randomVector(seed: number): Buffer {
-  const random = createPrng(seed);
-  return Buffer.from(
-    Float32Array.from({ length: DIMENSIONS }, () => random.below(2000) / 1000 - 1).buffer,
-  );
+interface Server {
+  readonly pids: readonly number[];
+  readonly pool: readonly RespClient[];
+  readonly settle: () => Promise<void>;
 }
 
-class SearchBench {
-  readonly #context: BenchContext;
-  readonly #count: number;
-  readonly #pids: readonly number[];
-  readonly #address: string;
-  readonly #pool: readonly RespClient[];
-  readonly #connection: RespClient;
+const settingsOf = ({ keys, quick, cases }: BenchContext) => ({
+  count: keys ?? (quick ? 2000 : 100_000),
+  cases,
+  durationMs: quick ? 0 : 500,
+});
 
-  constructor(
-    context: BenchContext,
-    pids: readonly number[],
-    address: string,
-    pool: readonly RespClient[],
-  ) {
-    this.#context = context;
-    this.#count = context.keys ?? (context.quick ? 2000 : 100_000);
-    this.#pids = pids;
-    this.#address = address;
-    this.#pool = pool;
-    this.#connection = pool[0]!;
-  }
+const isSelected = ({ cases }: BenchContext, phase: string): boolean =>
+  ['load', ...Object.keys(QUERIES)].some((name) => cases.test(`${phase}: ${name}`));
 
-  async load(): Promise<void> {
-    await sendAll(this.#pool, 1, () => createIndex('orders', 'order:'));
-    await sendAll(this.#pool, this.#count, setOrder('order:', this.#count));
-    await sendAll(this.#pool, STRING_KEYS, (i) => ['SET', `string:${i}`, order(i, this.#count)]);
-    await waitForIndex(this.#connection, 'orders');
-    await this.#settle();
-  }
-
-  /** One client that waits for each reply. */
-  async *queries(shards: string): AsyncGenerator<Sample> {
-    const count = this.#count;
-    const cases = [
-      ['sorted query, 10 matches', 3000, (i: number) => customerQuery(i, count)],
-      ['sorted query, 1,000 matches', 300, (i: number) => regionQuery(i, count)],
-      ...Object.entries(BROAD_QUERIES).map(([name, query]) => [name, 10, () => query] as const),
-    ] as const;
-    for (const [name, repetitions, command] of cases) {
-      const workload = `${name}, ${shards}`;
-      if (!this.#context.cases.test(workload)) continue;
-      const get = await this.#measureReads(10_000, (i) => [
-        'GET',
-        `string:${(i * 7919) % STRING_KEYS}`,
-      ]);
-      const query = await this.#measureReads(repetitions, command);
-      yield {
-        workload,
-        metrics: { ...query, 'GET CPU ms': get['CPU ms'], GETs: query['CPU ms'] / get['CPU ms'] },
-      };
-    }
-  }
-
-  /** Includes the flushes and the indexing that follow the replies. */
-  async *writes(): AsyncGenerator<Sample> {
-    const cases = [
-      ['indexed write', 'five', []],
-      ['indexed write with 120 words of text', 'text', ['$.note AS note TEXT']],
-    ] as const;
-    for (const [workload, name, fields] of cases) {
-      if (!this.#context.cases.test(workload)) continue;
-      await sendAll(this.#pool, 1, () => createIndex(name, `${name}:`, ...fields));
-      const plain = await this.#measureWrites(`plain-${name}:`);
-      const indexed = await this.#measureWrites(`${name}:`);
-      yield {
-        workload,
-        metrics: {
-          ...indexed,
-          'event loop ÷ unindexed': indexed['event loop µs'] / plain['event loop µs'],
-        },
-      };
-    }
-  }
-
-  async *queriesUnderWrites(): AsyncGenerator<Sample> {
-    const workload = 'sorted query, 10 matches, during 1,000 updates per second';
-    if (!this.#context.cases.test(workload)) return;
-    const { scope, quick } = this.#context;
-    let [queries, updates] = [0, 0];
-    const update = (): CommandArgs => [
-      'JSON.SET',
-      `order:${(++updates * 7919) % this.#count}`,
-      '$.total',
-      updates,
-    ];
-    const [metrics] = await runStreams(
-      { scope, address: this.#address, durationMs: quick ? 500 : 10_000 },
-      { connections: 16, callers: 16 },
-      [
-        { nextCommand: () => customerQuery(queries++, this.#count), arrivalsPerSecond: 100 },
-        { nextCommand: update, arrivalsPerSecond: 1000 },
-      ],
-    );
-    yield { workload, metrics: metrics! };
-  }
-
-  async *nearestNeighbors(): AsyncGenerator<Sample> {
-    const workload = `KNN among 10,000 vectors of ${DIMENSIONS} dimensions`;
-    if (!this.#context.cases.test(workload)) return;
-    const field = `v VECTOR HNSW 6 TYPE FLOAT32 DIM ${DIMENSIONS} DISTANCE_METRIC COSINE`;
-    await sendAll(this.#pool, 1, () =>
-      `FT.CREATE vectors PREFIX 1 vector: SCHEMA ${field}`.split(' '),
-    );
-    const count = this.#context.quick ? 100 : 10_000;
-    await sendAll(this.#pool, count, (i) => ['HSET', `vector:${i}`, 'v', randomVector(i)], 20);
-    await this.#settle();
-    const query = (i: number): CommandArgs => [
-      ...[
-        'FT.SEARCH',
-        'vectors',
-        '*=>[KNN 10 @v $q]',
-        'PARAMS',
-        2,
-        'q',
-        randomVector(-i),
-        'DIALECT',
-        2,
-      ],
-    ];
-    yield { workload, metrics: await this.#measureReads(20, query) };
-  }
-
-  async #settle(): Promise<void> {
-    await sleep(FLUSH_MS);
-    await waitUntilIdle(this.#pids, 300);
-  }
-
-  async #measureReads(repetitions: number, command: (i: number) => CommandArgs) {
-    const count = this.#context.quick ? 2 : repetitions;
-    const run = () => sendAll([this.#connection], count, command, 1);
-    await run();
-    const before = cpuTimeMs(this.#pids);
-    const ms = (await timeMs(run)) / count;
-    return { ms, 'CPU ms': (cpuTimeMs(this.#pids) - before) / count };
-  }
-
-  /** Many clients, each of which waits for its reply. */
-  async #measureWrites(prefix: string) {
-    const count = this.#count / 4;
-    const write = (name: string) =>
-      sendAll(this.#pool, count, setOrder(prefix + name, this.#count), 1);
-    await write('warm-up:');
-    await this.#settle();
-    const [loopBefore, before] = [eventLoopMs(this.#pids), cpuTimeMs(this.#pids)];
-    const ms = await timeMs(() => write(''));
-    await this.#settle();
-    return {
-      'ops/s': (1000 * count) / ms,
-      'event loop µs': (1000 * (eventLoopMs(this.#pids) - loopBefore)) / count,
-      'CPU µs': (1000 * (cpuTimeMs(this.#pids) - before)) / count,
-    };
-  }
+/** The rate counts until a query has seen the last document. The CPU time includes later background work. */
+async function load(
+  { pids, pool, settle }: Server,
+  count: number,
+  command: (i: number) => CommandArgs,
+  commands = count,
+) {
+  const cpuBefore = cpuTimeMs(pids);
+  const ms = await timeMs(async () => {
+    await sendAll(pool, commands, command);
+    await waitForIndex(pool[0]!, 'products');
+  });
+  await settle();
+  return {
+    'ops/s': (1000 * commands) / ms,
+    'CPU µs': (1000 * (cpuTimeMs(pids) - cpuBefore)) / commands,
+    'index ÷ data': await relativeIndexSize(pool[0]!, count),
+    'peak RSS MB': Math.max(...pids.map((pid) => residentMb(pid, 'VmHWM'))),
+  };
 }
 
-async function start(context: BenchContext, shards: number): Promise<SearchBench> {
-  const { scope, root } = context;
-  const cluster = await TempCluster.start(scope, { root, args: ['--shards', String(shards)] });
+/** Clients connect to the leader of the first shard. */
+async function startRkv({ scope, root, nodeCount = 3, memoryMib }: BenchContext, shards: number) {
+  const args = ['--shards', String(shards), '--replicas', String(nodeCount), '--ports=auto'];
+  if (memoryMib !== undefined) args.push('--memory', `${memoryMib}MiB`);
+  const cluster = await TempCluster.start(scope, { root, nodes: nodeCount, args });
   await cluster.waitForBalancedLeaders();
   const [nodes, status] = await Promise.all([cluster.runningNodes(), cluster.status()]);
   const address = nodes.find(({ id }) => id === status.shards[0]!.leader)!.addresses.redis!;
-  const pool = await connectPool(scope, address, 32, TIMEOUT_MS);
-  const bench = new SearchBench(
-    context,
-    nodes.map(({ pid }) => pid),
-    address,
-    pool,
-  );
-  await bench.load();
-  return bench;
+  const pids = nodes.map(({ pid }) => pid);
+  const pool = await connectPool(scope, address, LOADERS, TIMEOUT_MS);
+  await sendAll(pool, 1, () => createIndex('products', 'product:'));
+  const settle = () => sleep(FLUSH_MS).then(() => waitUntilIdle(pids, 500));
+  return { cluster, address, pids, pool, settle };
+}
+
+async function* nearestNeighbors(
+  context: BenchContext,
+  { pool, settle }: Server,
+): AsyncGenerator<Sample> {
+  const workload = `KNN among 10,000 vectors of ${DIMENSIONS} dimensions`;
+  if (!context.cases.test(workload)) return;
+  const vector = (seed: number): Buffer => {
+    const random = createPrng(seed);
+    const values = Float32Array.from({ length: DIMENSIONS }, () => random.below(2000) / 1000 - 1);
+    return Buffer.from(values.buffer);
+  };
+  const field = `v VECTOR HNSW 6 TYPE FLOAT32 DIM ${DIMENSIONS} DISTANCE_METRIC COSINE`;
+  await sendAll(pool, 1, () => `FT.CREATE vectors PREFIX 1 vector: SCHEMA ${field}`.split(' '));
+  const count = context.quick ? 100 : 10_000;
+  await sendAll(pool, count, (i) => ['HSET', `vector:${i}`, 'v', vector(i)], 20);
+  await settle();
+  const options = ['PARAMS', 2, 'q', vector(0), 'NOCONTENT', 'DIALECT', 2];
+  const query = ['FT.SEARCH', 'vectors', '*=>[KNN 10 @v $q]', ...options];
+  const check = (reply: unknown[]) => assert(reply.includes('vector:0'));
+  const metrics = await timeCommand(pool[0]!, query, settingsOf(context).durationMs, check);
+  yield { workload, metrics };
+}
+
+async function* onRkv(context: BenchContext): AsyncGenerator<Sample> {
+  const settings = settingsOf(context);
+  const { count } = settings;
+  const add = (id: number) => setProduct(id, count);
+  const server = await startRkv(context, 1);
+  yield { workload: 'fresh: load', metrics: await load(server, count, add) };
+  yield* timeQueries(server.pool[0]!, settings, 'fresh');
+  if (isSelected(context, '8 shards')) {
+    const sharded = await startRkv(context, 8);
+    yield { workload: '8 shards: load', metrics: await load(sharded, count, add) };
+    yield* timeQueries(sharded.pool[0]!, settings, '8 shards');
+    await sharded.cluster.manage('down');
+  }
+  if (isSelected(context, 'updated')) {
+    // In an order that spreads each batch over all earlier ones.
+    const update = (i: number) =>
+      setProduct((i * 7919) % count, count, UPDATE_VERSIONS[Math.floor(i / count)]);
+    const metrics = await load(server, count, update, UPDATE_VERSIONS.length * count);
+    yield { workload: 'updated: load', metrics };
+    yield* timeQueries(server.pool[0]!, settings, 'updated');
+  }
+  yield* nearestNeighbors(context, server);
+  yield* contention(context, server);
+}
+
+/** Its fresh index, in one process, is the reference for all of rkv's phases. */
+async function* onRediSearch(context: BenchContext): AsyncGenerator<Sample> {
+  assert(existsSync(REDISEARCH_MODULE), 'install redis-redisearch, or pass --no-references');
+  const settings = settingsOf(context);
+  const { count } = settings;
+  // After its default timeout, it would return a partial total.
+  const redis = await startRedis(context, ['--loadmodule', REDISEARCH_MODULE, 'TIMEOUT', '60000']);
+  const pool = await connectPool(context.scope, `127.0.0.1:${redis.port}`, LOADERS, TIMEOUT_MS);
+  await sendAll(pool, 1, () => `FT.CREATE products ${SCHEMA}`.split(' '));
+  const add = (id: number) => [
+    'FT.ADD',
+    'products',
+    keyOf(id),
+    1,
+    'FIELDS',
+    ...fieldsOf(id, count),
+  ];
+  const metrics = await load({ ...redis, pool }, count, add);
+  for (const phase of ['fresh', '8 shards', 'updated']) {
+    if (phase !== 'fresh' && !isSelected(context, phase)) continue;
+    yield { workload: `${phase}: load`, metrics };
+    yield* timeQueries(pool[0]!, settings, phase);
+  }
 }
 
 export const SEARCH_SCENARIO: Scenario = {
   name: 'search',
-  description: 'queries and indexed writes on 100,000 JSON documents, and a vector search',
-  async *run(context) {
-    const one = await start(context, 1);
-    yield* one.queries('1 shard');
-    yield* one.queriesUnderWrites();
-    yield* one.writes();
-    yield* one.nearestNeighbors();
-    if (context.cases.test('sorted query, 10 matches, 8 shards'))
-      yield* (await start(context, 8)).queries('8 shards');
-  },
+  description:
+    'queries on 100,000 hashes: fresh, on eight shards, after five updates, and under load',
+  requires: ['redis-cli'],
+  defaultRounds: 1,
+  run: onRkv,
+  references: [{ name: 'RediSearch', program: 'redis-server', run: onRediSearch }],
 };
