@@ -1,6 +1,7 @@
-/** A serving cluster of 1.0.0 is upgraded, indexes its existing data, and is restored from its archive. */
+/** Serving clusters of versions 13 and 14 are rolled forward and back, and then index their existing data. */
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { expect, it } from 'vitest';
 import { SEARCH_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { readIndexes } from '../../src/tools/migrate/indexes.js';
@@ -8,7 +9,11 @@ import { PROJECT, useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
 import { MixedCluster, PASSWORD } from './release-upgrade/cluster.js';
 import { underLoad } from './release-upgrade/load.js';
-import { buildPreviousRelease, PREVIOUS_RELEASE } from './release-upgrade/previous-release.js';
+import {
+  buildPreviousRelease,
+  buildVersion14,
+  PREVIOUS_RELEASE,
+} from './release-upgrade/previous-release.js';
 
 const sandbox = useSandbox('each');
 const certificates = useCertificates();
@@ -26,6 +31,9 @@ const QUERY = [
   'DESC',
   'NOCONTENT',
 ];
+
+/** The errors after which a client tries again, including those of a node that is restarting. */
+const RETRYABLE = /^(TRYAGAIN|CLUSTERDOWN|LOADING) |Connection is closed/;
 
 const addOrder = ({ client }: MixedCluster, total: number) =>
   client.call('JSON.SET', [
@@ -93,7 +101,7 @@ it('upgrades 1.0.0, indexes its data, and restores the index from its archive', 
     await underLoad(cluster, async (progress) => {
       const expectRefused = async (node: number): Promise<void> => {
         await expect(createIndex(cluster, node)).rejects.toThrow(
-          `needs cluster version ${SEARCH_CLUSTER_VERSION}`,
+          /needs cluster version|search is paused/,
         );
         expect(await cluster.withRedis(node, (redis) => redis.call('FT._LIST'))).toEqual([]);
       };
@@ -158,5 +166,91 @@ it('upgrades 1.0.0, indexes its data, and restores the index from its archive', 
       restore: { indexes: { added: ['orders'] } },
     });
     await expectOrders(cluster, ORDERS + 2);
+  });
+});
+
+/**
+ * Keeps moving the order with the lowest total to the top, and then queries the next node. The totals
+ * are thus always the last `ORDERS` numbers, and a partial or stale index has fewer of them.
+ */
+function startQueries(cluster: MixedCluster) {
+  const outcomes = new Map<number, string[]>(cluster.ids.map((id) => [id, []]));
+  const wrongAnswers: unknown[] = [];
+  const keyOf = (total: number) => `order:${total % ORDERS}`;
+  let isRunning = true;
+  const running = (async () => {
+    for (let total = ORDERS; isRunning; total++) {
+      await cluster.client.call('JSON.SET', [keyOf(total), '$.total', `${total}`]);
+      const node = cluster.ids[total % cluster.ids.length]!;
+      const query = [`@total:[${total - ORDERS + 1} +inf]`, ...QUERY.slice(2), 'TIMEOUT', 1000];
+      const reply = await cluster
+        .withRedis(node, (redis) =>
+          redis.on('error', () => undefined).call('FT.SEARCH', 'orders', ...query),
+        )
+        .catch((error: Error) => error.message);
+      outcomes.get(node)!.push(typeof reply === 'string' ? reply : 'answered');
+      const expected = [ORDERS, ...Array.from({ length: 10 }, (_, i) => keyOf(total - i))];
+      const isRight =
+        typeof reply === 'string' ? RETRYABLE.test(reply) : isDeepStrictEqual(reply, expected);
+      if (!isRight) wrongAnswers.push({ node, build: cluster.builds.get(node), total, reply });
+    }
+  })();
+  return {
+    /** Waits until each of the nodes has had such an outcome again. */
+    async expect(nodes: readonly number[], outcome: RegExp): Promise<void> {
+      for (const list of outcomes.values()) list.length = 0;
+      const hasOutcome = (node: number) => outcomes.get(node)!.some((each) => outcome.test(each));
+      await waitFor(`${outcome} from nodes ${nodes}`, () => nodes.every(hasOutcome));
+      expect(wrongAnswers).toEqual([]);
+    },
+    async stop(): Promise<void> {
+      isRunning = false;
+      await running;
+      expect(wrongAnswers).toEqual([]);
+    },
+  };
+}
+
+it('fills an index of version 14 again, and gives no partial or stale answer meanwhile', async () => {
+  const setup = { sandbox, certificates, oldRoot: await buildVersion14(), newRoot: PROJECT };
+  await MixedCluster.run(setup, ['old', 'old', 'old'], async (cluster) => {
+    const { client, ids } = cluster;
+    await cluster.waitForVersion(SEARCH_CLUSTER_VERSION);
+    const shard = (await client.admin.status()).shards[0]!.id;
+    await cluster.runJob({ kind: 'split', shard, at: null, into: 3 });
+    expect(await createIndex(cluster, 1)).toBe('OK');
+    for (let first = 0; first < ORDERS; first += 100)
+      await Promise.all(Array.from({ length: 100 }, (_, i) => addOrder(cluster, first + i)));
+    await expectOrders(cluster, ORDERS - 2);
+
+    const queries = startQueries(cluster);
+    try {
+      await underLoad(cluster, async (progress) => {
+        // The new build flushes changes that the old one never sees as markers.
+        for (const id of ids) {
+          await cluster.restart(id, 'held');
+          await cluster.placeLeaders(ids);
+          await Promise.all([progress(), queries.expect([id], /search is paused/)]);
+        }
+        for (const id of ids) {
+          await cluster.restart(id, 'old');
+          await cluster.placeLeaders(ids);
+          await Promise.all([progress(), queries.expect([id], /answered/)]);
+        }
+        await cluster.waitForVersion(SEARCH_CLUSTER_VERSION);
+
+        for (const id of ids) {
+          await cluster.restart(id, 'new');
+          await progress();
+        }
+        await cluster.waitForVersion(SUPPORTED_VERSIONS.max);
+        await queries.expect(ids, /answered/);
+        await cluster.kill(1);
+        await cluster.start(1, 'new');
+        await Promise.all([progress(), queries.expect(ids, /answered/)]);
+      });
+    } finally {
+      await queries.stop();
+    }
   });
 });

@@ -8,3 +8,7 @@ export const PREVIOUS_RELEASE = {
 
 /** Returns the root of its built tree. The first call needs the git history and the npm registry. */
 export const buildPreviousRelease = (): Promise<string> => buildCommit(PREVIOUS_RELEASE.commit);
+
+/** Like `buildPreviousRelease`, for the last commit whose newest cluster version is 14. */
+export const buildVersion14 = (): Promise<string> =>
+  buildCommit('21acf89ef59d08bf6ce0645ba7f39fdac7ebd949');
