@@ -53,3 +53,6 @@ export const BLOCK_INDEX_CLUSTER_VERSION = 15;
 
 /** XNACK and the released entries that it stores, INCREX, BYPOLYGON, and ACL rules that name new commands. */
 export const NEWER_COMMANDS_CLUSTER_VERSION = 15;
+
+/** The peer method `missedMessages`. */
+export const MISSED_MESSAGES_CLUSTER_VERSION = 15;

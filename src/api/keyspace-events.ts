@@ -1,8 +1,10 @@
 /**
- * The `notify-keyspace-events` setting, as a bit mask with one bit per letter.
+ * Keyspace notifications: the `notify-keyspace-events` setting, as a bit mask with one bit per letter,
+ * and the names of their channels.
  *
  * @see https://redis.io/docs/latest/develop/pubsub/keyspace-notifications/
  */
+import { asBuffer } from '../common/bytes.js';
 
 /** The event classes that `A` stands for. */
 const ALL_CLASSES = 'g$lshzxetd';
@@ -27,3 +29,15 @@ export const formatEventFlags = (flags: number): string =>
     .filter((letter) => flags & eventFlag(letter))
     .join('')
     .replace(ALL_CLASSES, 'A');
+
+const UNDERSCORE = 0x5f;
+const CHANNEL_PREFIX = /^__key(space|event)@\d+__:/;
+const MAX_PREFIX_BYTES = 32;
+
+/** Returns the key that a message on this channel names, or null if it is no keyspace notification. */
+export function notifiedKey(channel: Uint8Array, payload: Uint8Array): Uint8Array | null {
+  if (channel[0] !== UNDERSCORE) return null;
+  const match = CHANNEL_PREFIX.exec(asBuffer(channel).toString('latin1', 0, MAX_PREFIX_BYTES));
+  if (match === null) return null;
+  return match[1] === 'space' ? channel.subarray(match[0].length) : payload;
+}

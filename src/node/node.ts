@@ -270,8 +270,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const scheduler = new RequestScheduler(clock);
   const connectedPeers = () => [...link.connected.keys()];
   const livePeers = () => connectedPeers().filter(routing.alive);
+  // A new member can connect before this node's metadata lists it.
+  const allPeers = () =>
+    [...new Set([...meta.metadata.nodes.map(({ id }) => nodeId(id)), ...connectedPeers()])].filter(
+      (id) => id !== self,
+    );
+  const { isolatedMs, clusterVersion } = routing;
   const pubsub = new PubSub(
-    { ...cluster, messenger, connectedPeers, livePeers },
+    { ...cluster, messenger, allPeers, connectedPeers, livePeers, isolatedMs, clusterVersion },
     scheduler,
     memory,
   );
@@ -467,6 +473,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       const services = [watches, watch, ...servers, blocking, keyChanges, accessControl, backup];
       await Promise.all(services.map((service) => service.close()));
       announcer.stop();
+      await pubsub.missed.sendAllNotices();
       raftStore.stop();
       errors.close();
       await transport.close();

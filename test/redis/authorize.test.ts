@@ -6,19 +6,20 @@ import { MAX_GROUPED_REQUESTS } from '../../src/kv/request.js';
 import { RESP_SPECS } from '../../src/redis/commands/table.js';
 import { CommandRegistry } from '../../src/redis/registry.js';
 import { startRespServer } from '../../src/redis/server.js';
-import type { RespServer } from '../../src/redis/types.js';
+import type { RespServer, RespServerOptions } from '../../src/redis/types.js';
 import { USER_CHANGED } from '../../src/server/auth/caller.js';
 import { IMPLICIT_USER } from '../../src/server/auth/user-service.js';
 import { memoryAccessControl } from '../server/auth/support.js';
 import { type ManualClock, manualClock } from '../support/manual-clock.js';
 import { FakeRouter, serverOptions } from './support/fake-server.js';
-import { RespClient } from './support/resp-client.js';
+import { plain, RespClient } from './support/resp-client.js';
 
 const ENTRIES = new CommandRegistry(RESP_SPECS).entries.flatMap((entry) =>
   entry.subcommands ? entry.subentries : [entry],
 );
 const NOPERM = expect.stringMatching(/^-NOPERM/);
 let server: RespServer;
+let pubsub: RespServerOptions['pubsub'];
 let clock: ManualClock;
 let node: ReturnType<typeof memoryAccessControl>;
 let admin: RespClient;
@@ -36,8 +37,10 @@ beforeEach(async () => {
   clock = manualClock(1, setImmediate);
   node = memoryAccessControl();
   await node.auth.users.import('test', [{ ...IMPLICIT_USER, name: 'admin' }]);
+  const options = serverOptions(new FakeRouter(() => 0));
+  pubsub = options.pubsub;
   server = await startRespServer({
-    ...serverOptions(new FakeRouter(() => 0)),
+    ...options,
     listenSentinel: '127.0.0.1:0',
     auth: node.auth,
     clock,
@@ -352,6 +355,22 @@ describe('revocation', () => {
     expect(await run(app, 'PING')).toEqual(['pong', '']);
     await run(admin, 'ACL SETUSER app resetchannels');
     await app.whenClosed();
+  });
+
+  it('sends keyspace notifications only for the keys that a subscriber may read', async () => {
+    const publish = (channel: string, payload: string) =>
+      pubsub.publish(['channel', Buffer.from(channel), Buffer.from(payload)]);
+    const events = (key: string) =>
+      Promise.all([publish(`__keyspace@0__:${key}`, 'set'), publish('__keyevent@12__:set', key)]);
+    await run(admin, 'ACL SETUSER app allchannels');
+    await run(app, 'PSUBSCRIBE *');
+    expect(await events('secret')).toEqual([0, 0]);
+    expect(await events('shared:1')).toEqual([1, 1]);
+    expect(plain(await app.next())).toEqual(['pmessage', '*', '__keyspace@0__:shared:1', 'set']);
+    expect(plain(await app.next())).toEqual(['pmessage', '*', '__keyevent@12__:set', 'shared:1']);
+    await run(admin, 'ACL SETUSER app resetkeys');
+    expect(await events('shared:1')).toEqual([0, 0]);
+    expect(await publish('__other__:secret', 'secret')).toBe(1);
   });
 
   it('rejects pipelined commands that were still queued', async () => {

@@ -9,6 +9,7 @@
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
+import type { MissedMessages } from './missed-messages.js';
 import type { Subscriptions } from './subscriptions.js';
 
 const TICKS_PER_ELECTION = 4;
@@ -43,8 +44,11 @@ const ASSUMED: SentFlag = { flag: true, state: 'acknowledged' };
 export class SubscriberPresence {
   readonly #deps: PresenceDeps;
   readonly #subscriptions: Subscriptions;
+  readonly #missed: MissedMessages;
   readonly #announce: RemoteCall<Announcement, true>;
   readonly #peersWithoutSubscribers = new Set<NodeId>();
+  /** The peers whose flag was set when their last connection ended. */
+  readonly #lostWithSubscribers = new Set<NodeId>();
   readonly #lastSent = new Map<NodeId, SentFlag>();
   /** This node's flag is set while this is positive. */
   #lingerTicks = 0;
@@ -57,15 +61,19 @@ export class SubscriberPresence {
   #lastTickAt = 0;
   #ignoresFlagsUntil = 0;
 
-  constructor(deps: PresenceDeps, subscriptions: Subscriptions) {
+  constructor(deps: PresenceDeps, subscriptions: Subscriptions, missed: MissedMessages) {
     this.#deps = deps;
+    this.#missed = missed;
     this.#subscriptions = subscriptions;
     this.#announce = deps.messenger.define(
       'announceSubscribers',
       'binary',
       ([from, flag]: Announcement) => {
         if (flag) this.#peersWithoutSubscribers.delete(from);
-        else this.#peersWithoutSubscribers.add(from);
+        else {
+          this.#peersWithoutSubscribers.add(from);
+          missed.forget(from);
+        }
         return true as const;
       },
     );
@@ -76,13 +84,24 @@ export class SubscriberPresence {
     this.#lastTickAt = this.#deps.clock.monotonic();
     return repeat(this.#deps.clock, async () => {
       this.#onTick();
+      this.#missed.onTick();
       return this.#tickMs;
     });
   }
 
   onPeerDown(peer: NodeId): void {
-    this.#peersWithoutSubscribers.delete(peer);
+    if (this.#peersWithoutSubscribers.delete(peer)) this.#lostWithSubscribers.delete(peer);
+    else this.#lostWithSubscribers.add(peer);
     this.#lastSent.delete(peer);
+    this.#missed.onPeerLost(peer);
+  }
+
+  /** The last flag that this node knows of a peer, which may be down. False if it has never connected. */
+  hadSubscribers(peer: NodeId): boolean {
+    const isConnected = [...this.#deps.connectedPeers()].includes(peer);
+    return isConnected
+      ? !this.#peersWithoutSubscribers.has(peer)
+      : this.#lostWithSubscribers.has(peer);
   }
 
   /**

@@ -1,6 +1,7 @@
 /**
  * Cluster-wide publish/subscribe, outside the Raft log. Each node knows only its own subscribers,
- * and every message goes to the live nodes that may have any. Delivery is at most once.
+ * and every message goes to the live nodes that may have any. Delivery is at most once, and a
+ * subscriber that may have missed a message is closed.
  */
 
 import { newStepBudget, reusableGlob } from '../../api/glob.js';
@@ -15,6 +16,7 @@ import type { ChannelId } from '../../kv/handler/source.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { RemoteCall } from '../peers/messenger.js';
+import { type MissedChannels, MissedMessages, type MissedMessagesDeps } from './missed-messages.js';
 import { type PresenceDeps, SubscriberPresence } from './presence.js';
 import {
   isTrackingChannel,
@@ -30,6 +32,8 @@ const MAX_BATCH_BYTES = 1024 * 1024;
 const MAX_UNDELIVERED_BYTES = 256 * 1024 * 1024;
 /** A script holds its locks while it waits for the number of receivers. */
 const RECEIVERS_TIMEOUT_MS = 500;
+
+type PubSubDeps = PresenceDeps & MissedMessagesDeps;
 
 interface QueuedMessage {
   readonly message: ChannelMessage;
@@ -63,9 +67,10 @@ const emptyMessage = (id: ChannelId): ChannelMessage => [
 export class PubSub {
   readonly subscriptions: Subscriptions;
   readonly presence: SubscriberPresence;
+  readonly missed: MissedMessages;
   readonly #maxUndeliveredBytes: number;
   readonly #node: NodeId;
-  readonly #livePeers: () => readonly NodeId[];
+  readonly #deps: PubSubDeps;
   readonly #scheduler: StepRunner;
   readonly #deliver: RemoteCall<readonly ChannelMessage[], number[]>;
   readonly #count: RemoteCall<CountRequest, number[]>;
@@ -78,14 +83,15 @@ export class PubSub {
   #undeliveredBytes = 0;
   #lastListing: Promise<unknown> = Promise.resolve();
 
-  constructor(deps: PresenceDeps, scheduler: StepRunner, memory: MemoryBudget) {
-    const { messenger, livePeers } = deps;
+  constructor(deps: PubSubDeps, scheduler: StepRunner, memory: MemoryBudget) {
+    const { messenger } = deps;
     this.subscriptions = new Subscriptions(memory);
-    this.presence = new SubscriberPresence(deps, this.subscriptions);
+    this.missed = new MissedMessages(deps, (channels) => this.#closeSubscribers(channels));
+    this.presence = new SubscriberPresence(deps, this.subscriptions, this.missed);
     this.#maxUndeliveredBytes = memory.scaled(MAX_UNDELIVERED_BYTES);
     memory.meter('pubsub', () => this.#undeliveredBytes);
     this.#node = messenger.node;
-    this.#livePeers = livePeers;
+    this.#deps = deps;
     this.#scheduler = scheduler;
     this.#deliver = messenger.define('publish', 'binary', (messages: readonly ChannelMessage[]) =>
       this.#deliverLocally(messages),
@@ -97,7 +103,7 @@ export class PubSub {
       'countReceivers',
       'binary',
       (channels: readonly ChannelId[]) =>
-        scheduler.runSteps(this.subscriptions.deliver(channels.map(emptyMessage), true)),
+        scheduler.runSteps(this.subscriptions.deliver(channels.map(emptyMessage), 'count')),
     );
     this.#list = messenger.define('listSubscriptions', 'binary', (request: ListRequest) =>
       scheduler.runSteps(this.#listLocally(request)),
@@ -110,6 +116,17 @@ export class PubSub {
       this.#outbox.push({ message, done });
       if (!this.#isSending) void this.#drainOutbox();
     });
+  }
+
+  /**
+   * Whether to refuse PUBLISH, because subscribers would miss the message and this node may be unable
+   * to tell them. A brief loss of the quorum, such as a reconnect, does not count.
+   */
+  isCutOffFromSubscribers(): boolean {
+    const { isolatedMs, options, allPeers, livePeers } = this.#deps;
+    if (isolatedMs() < options.electionMs) return false;
+    const live = livePeers();
+    return allPeers().some((peer) => !live.includes(peer) && this.presence.hadSubscribers(peer));
   }
 
   /** Counts the `Audience` of each channel. Unreachable nodes are left out. */
@@ -163,7 +180,7 @@ export class PubSub {
   /** @param coversTracking - Whether the request may concern `TRACKING_CHANNEL`. */
   #nodes(scope: Scope, coversTracking: boolean): NodeId[] {
     if (scope === 'node') return [this.#node];
-    const peers = coversTracking ? this.#livePeers() : this.presence.peersWithSubscribers();
+    const peers = coversTracking ? this.#deps.livePeers() : this.presence.peersWithSubscribers();
     return [this.#node, ...peers];
   }
 
@@ -208,6 +225,27 @@ export class PubSub {
     return delivery;
   }
 
+  /** Keeps its place among the deliveries, so that a subscriber gets no message from after the gap. */
+  #closeSubscribers(channels: MissedChannels): Promise<unknown> {
+    const { subscriptions } = this;
+    const steps: Steps<unknown> =
+      channels === null
+        ? subscriptions.closeAll()
+        : subscriptions.deliver(channels.map(emptyMessage), 'close');
+    const closing = this.#lastDelivery.then(() => this.#scheduler.runSteps(steps));
+    this.#lastDelivery = closing.catch(() => undefined);
+    return closing;
+  }
+
+  #deliverAfterNotice(
+    node: NodeId,
+    messages: readonly ChannelMessage[],
+  ): Promise<number[] | undefined> {
+    const notice = this.missed.sendNotice(node);
+    if (notice === null) return this.#deliver(node, messages);
+    return notice.then((isSent) => (isSent ? this.#deliver(node, messages) : undefined));
+  }
+
   /** One batch is in flight at a time, which keeps the order and cannot overflow the transport. */
   async #drainOutbox(): Promise<void> {
     this.#isSending = true;
@@ -218,7 +256,13 @@ export class PubSub {
       const messages = batch.map(({ message }) => message);
       const coversTracking = messages.some(([kind, name]) => isTrackingChannel(kind, name));
       const nodes = this.#nodes('cluster', coversTracking);
-      const responses = await Promise.all(nodes.map((node) => this.#deliver(node, messages)));
+      const skipped = this.#deps.livePeers().filter((peer) => !nodes.includes(peer));
+      const responses = await Promise.all(
+        nodes.map((node) => this.#deliverAfterNotice(node, messages)),
+      );
+      // A node that drops a batch responds without counts.
+      const confirmedBy = nodes.filter((_, i) => responses[i]?.length === messages.length);
+      this.missed.onPublished(messages, confirmedBy, skipped);
       for (const [i, { done }] of batch.entries()) done(sumColumn(responses, i));
     }
     this.#isSending = false;

@@ -57,11 +57,19 @@ export interface Subscriber {
   readonly user: string;
   /** A closed subscriber gets no messages, but its subscriptions may not all be removed yet. */
   readonly isClosed: boolean;
-  /** @param pattern - The pattern that matched, or null for a subscription by name. */
-  onMessage(message: ChannelMessage, pattern: ByteKey | null): void;
+  /**
+   * @param pattern - The pattern that matched, or null for a subscription by name.
+   * @returns False if the subscriber may not see this message.
+   */
+  onMessage(message: ChannelMessage, pattern: ByteKey | null): boolean;
+  /** A message for it may have been lost between the nodes. */
+  onMessageMissed(): void;
   /** One of its patterns, or those of its user together, exceeded the step budget for a message. */
   onPatternTooSlow(): void;
 }
+
+/** What to do with the subscribers of a message. */
+type Action = 'send' | 'count' | 'close';
 
 export class Subscriptions {
   readonly memory: UserQuota;
@@ -102,28 +110,37 @@ export class Subscriptions {
     return this.#subscribers[kind];
   }
 
-  /**
-   * Returns the number of deliveries of each message. A client gets one per matching subscription.
-   *
-   * @param isDryRun - Only counts.
-   */
-  *deliver(messages: readonly ChannelMessage[], isDryRun = false): Steps<number[]> {
+  /** Closes the subscribers of everything but `TRACKING_CHANNEL`, whose messages come from this node. */
+  *closeAll(): Steps {
+    for (const kind of ['channel', 'shard', 'pattern'] as const) {
+      for (const name of [...this.#subscribers[kind].keys()]) {
+        if (isTrackingChannel(kind, name)) continue;
+        for (const subscriber of [...(this.#subscribers[kind].get(name) ?? [])]) {
+          subscriber.onMessageMissed();
+          if (this.#shouldYield(SUBSCRIPTION_STEPS + name.length)) yield;
+        }
+      }
+    }
+  }
+
+  /** Returns the number of deliveries of each message. A client gets one per matching subscription. */
+  *deliver(messages: readonly ChannelMessage[], action: Action = 'send'): Steps<number[]> {
     const counts: number[] = [];
     for (const message of messages) {
       const [kind, channelBytes] = message;
       const channel = toByteKey(channelBytes);
       const subscribers = this.#subscribers[kind].get(channel);
       let count =
-        subscribers === undefined ? 0 : yield* this.#send(message, null, subscribers, isDryRun);
+        subscribers === undefined ? 0 : yield* this.#send(message, null, subscribers, action);
       if (kind === 'channel' && this.#matchers.size > 0)
-        count += yield* this.#deliverByPattern(message, channel, isDryRun);
+        count += yield* this.#deliverByPattern(message, channel, action);
       counts.push(count);
       if (channel.length >= CHUNK_BYTES) yield;
     }
     return counts;
   }
 
-  *#deliverByPattern(message: ChannelMessage, channel: ByteKey, isDryRun: boolean): Steps<number> {
+  *#deliverByPattern(message: ChannelMessage, channel: ByteKey, action: Action): Steps<number> {
     const stepsByUser = new Map<string, number>();
     let count = 0;
     // A copy, or a client that keeps resubscribing could prolong the loop forever.
@@ -138,7 +155,7 @@ export class Subscriptions {
       const steps = maxSteps - budget.remaining;
       stepsByUser.set(user, (stepsByUser.get(user) ?? 0) + steps);
       if (steps > maxSteps) for (const subscriber of subscribers) subscriber.onPatternTooSlow();
-      if (isMatch) count += yield* this.#send(message, pattern, subscribers, isDryRun);
+      if (isMatch) count += yield* this.#send(message, pattern, subscribers, action);
       if (this.#shouldYield(steps)) yield;
     }
     return count;
@@ -148,15 +165,15 @@ export class Subscriptions {
     message: ChannelMessage,
     pattern: ByteKey | null,
     subscribers: ReadonlySet<Subscriber>,
-    isDryRun: boolean,
+    action: Action,
   ): Steps<number> {
     const steps = SUBSCRIPTION_STEPS + message[2].length / COPIED_BYTES_PER_STEP;
     let count = 0;
     // A client that unsubscribes meanwhile must get nothing, and one that resubscribes only one copy.
     for (const subscriber of [...subscribers]) {
       if (subscriber.isClosed || !subscribers.has(subscriber)) continue;
-      if (!isDryRun) subscriber.onMessage(message, pattern);
-      count++;
+      if (action === 'close') subscriber.onMessageMissed();
+      else if (action === 'count' || subscriber.onMessage(message, pattern)) count++;
       if (this.#shouldYield(steps)) yield;
     }
     return count;

@@ -48,6 +48,7 @@ import type { Replied } from '../../kv/routing.js';
 import { contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
 import type { FlushMarks } from '../backup/flush-marks.js';
+import type { PubSub } from '../pubsub/pubsub.js';
 import type { AttemptDeps } from '../txn/attempt.js';
 import { Coordinator } from '../txn/coordinator.js';
 import { KnownRevisions } from '../txn/known-revisions.js';
@@ -67,11 +68,13 @@ type Done = (response: RoutedResponse) => void;
 type OnResult = (result: Result | RkvError) => void;
 
 interface Deps extends Omit<AttemptDeps, 'operations' | 'resolver' | 'revisions'> {
+  readonly pubsub: AttemptDeps['pubsub'] & Pick<PubSub, 'isCutOffFromSubscribers'>;
   readonly scriptLog: ScriptLog;
   readonly flushMarks: Pick<FlushMarks, 'isNeeded' | 'waitForMark'>;
 }
 
 const NO_BUCKETS: readonly number[] = [];
+const ISOLATED = new RkvError('NO_LEADER', 'this node cannot reach a majority of the cluster');
 const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
 export class ShardRouter implements Router {
@@ -80,7 +83,7 @@ export class ShardRouter implements Router {
   readonly spans: SpanSampler;
   readonly #context: RoutingContext;
   readonly #coordinator: Coordinator;
-  readonly #pubsub: AttemptDeps['pubsub'];
+  readonly #pubsub: Deps['pubsub'];
   readonly #scriptLog: ScriptLog;
   readonly #flushMarks: Deps['flushMarks'];
   readonly #scheduler: StepRunner;
@@ -110,7 +113,8 @@ export class ShardRouter implements Router {
     const routed = original.onKeyReport === undefined ? original : withKeyReports(original);
     const { work } = routed;
     const finish: OnResult = (result) => this.#finish(routed, result, done);
-    if (isPublishRequest(work)) void this.#publishNow(routed, work).then(done);
+    if (this.#isPublishingWhileIsolated(work)) done(ISOLATED);
+    else if (isPublishRequest(work)) void this.#publishNow(routed, work).then(done);
     else if (work.kind === 'command' && work.spec.plan !== undefined)
       this.#executeKeyspaceWide(routed, work, done);
     else if (work.kind === 'group' && work.members.some(isPublishRequest)) {
@@ -243,6 +247,12 @@ export class ShardRouter implements Router {
       reason: 'archive-mark',
       waitedMs: clock.monotonic() - startedAt,
     });
+  }
+
+  #isPublishingWhileIsolated(work: Routed['work']): boolean {
+    const isPublishing =
+      work.kind === 'group' ? work.members.every(isPublishRequest) : isPublishRequest(work);
+    return isPublishing && this.#pubsub.isCutOffFromSubscribers();
   }
 
   async #publishNow({ trace }: Routed, { name, args }: CommandRequest): Promise<Reply> {

@@ -42,7 +42,9 @@ function* subscribe(call: LocalCall, kind: SubscriptionKind): Steps {
   // The client may have disconnected while the command waited for EXEC or a time slice.
   if (context.clients.get(client.id) === undefined) return;
   checkNameLengths(args);
-  client.subscriber ??= new ClientSubscriber(client.caller.user, context, client.control);
+  client.subscriber ??= new ClientSubscriber(client.caller.user, context, client.control, (key) =>
+    client.caller.mayReadKey(key),
+  );
   // The user may lose a permission between two steps.
   const reauthorize = (names: Args): void => {
     if (client.mode === 'sentinel') return;

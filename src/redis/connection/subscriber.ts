@@ -1,6 +1,7 @@
 /** One connection's pub/sub subscriptions. */
 
 import { compiledGlobBytes } from '../../api/glob.js';
+import { notifiedKey } from '../../api/keyspace-events.js';
 import { MAX_REQUEST_BYTES } from '../../api/limits.js';
 import { bulk, type ChannelMessage, type Reply } from '../../api/reply.js';
 import {
@@ -75,9 +76,16 @@ export class ClientSubscriber implements Subscriber {
   readonly #subscriptions: Subscriptions;
   readonly #scheduler: StepRunner;
   readonly #target: PushTarget;
+  readonly #mayReadKey: (key: Uint8Array) => boolean;
   #bytes = 0;
 
-  constructor(user: string, { subscriptions, scheduler }: Services, target: PushTarget) {
+  constructor(
+    user: string,
+    { subscriptions, scheduler }: Services,
+    target: PushTarget,
+    mayReadKey: (key: Uint8Array) => boolean,
+  ) {
+    this.#mayReadKey = mayReadKey;
     this.user = user;
     this.#subscriptions = subscriptions;
     this.#scheduler = scheduler;
@@ -160,7 +168,9 @@ export class ClientSubscriber implements Subscriber {
     }
   }
 
-  onMessage([kind, channel, payload]: ChannelMessage, pattern: ByteKey | null): void {
+  onMessage([kind, channel, payload]: ChannelMessage, pattern: ByteKey | null): boolean {
+    const key = kind === 'channel' ? notifiedKey(channel, payload) : null;
+    if (key !== null && !this.#mayReadKey(key)) return false;
     const items: Reply[] =
       pattern === null
         ? [MESSAGE_TYPES[kind], channel]
@@ -168,15 +178,22 @@ export class ClientSubscriber implements Subscriber {
     const shared = payload.length < MIN_SHARED_BYTES ? undefined : encodePayload(payload);
     if (shared === undefined) items.push(payload);
     this.#target.sendPush(items, shared);
+    return true;
+  }
+
+  onMessageMissed(): void {
+    this.#disconnect('its subscriptions may have missed messages from another node');
   }
 
   onPatternTooSlow(): void {
+    this.#disconnect("its user's channel patterns take too long to match");
+  }
+
+  #disconnect(reason: string): void {
     if (this.isClosed) return;
     // The socket reports its closing only after the rest of the batch has been delivered.
     this.close();
-    this.#target.warn(
-      "closed redis connection: its user's channel patterns take too long to match",
-    );
+    this.#target.warn(`closed redis connection: ${reason}`);
     this.#target.destroy();
   }
 }

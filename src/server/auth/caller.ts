@@ -109,6 +109,12 @@ export class Caller implements Authority {
     return this.#rejection ?? suspension ?? this.#toError(this.#permissions.findDenied(accesses));
   }
 
+  /** Whether a key pattern lets the user read this key, with any command. */
+  mayReadKey(name: Uint8Array): boolean {
+    if (this.#rejection !== null || this.suspension !== null) return false;
+    return this.isUnrestricted || this.#permissions.findDenied([{ kind: 'read', name }]) === null;
+  }
+
   #toError(denial: Denial | null): PermissionError | null {
     if (denial === null) return null;
     const { user } = this;

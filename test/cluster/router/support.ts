@@ -134,7 +134,11 @@ export function setup() {
     routing: deps,
     flushMarks: { isNeeded: false, waitForMark: async () => false },
     scriptLog: () => undefined,
-    pubsub: { publish: async () => 0, countReceivers: async () => [] },
+    pubsub: {
+      publish: async () => 0,
+      countReceivers: async () => [],
+      isCutOffFromSubscribers: () => false,
+    },
     scheduler: new RequestScheduler(systemClock),
     runCommand: async (work) => work(),
     longCommands: new LongCommands(

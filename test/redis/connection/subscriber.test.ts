@@ -24,7 +24,7 @@ const scheduler: StepRunner = {
 
 function connect(subscriptions: Subscriptions, user = 'app') {
   const target = { sendPush: vi.fn(), destroy: vi.fn(), warn: vi.fn() };
-  const subscriber = new ClientSubscriber(user, { subscriptions, scheduler }, target);
+  const subscriber = new ClientSubscriber(user, { subscriptions, scheduler }, target, () => true);
   const subscribe = (kind: SubscriptionKind, names: readonly string[]) =>
     runToEnd(subscriber.subscribe(kind, names.map(bulk), Boolean, Boolean));
   return { subscriber, subscribe, ...target };
@@ -71,7 +71,9 @@ it('delivers in steps, once to each client that stays subscribed', () => {
     received: 0,
     onMessage() {
       this.received++;
+      return true;
     },
+    onMessageMissed: expect.unreachable,
     onPatternTooSlow: expect.unreachable,
   }));
   for (const client of clients) subscriptions.add('channel', 'c', client);

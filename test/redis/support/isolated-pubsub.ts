@@ -1,3 +1,4 @@
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { PubSub } from '../../../src/cluster/pubsub/pubsub.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -12,6 +13,9 @@ export function isolatedPubSub(messenger: Messenger, scheduler: StepRunner): Pub
     options: { electionMs: 1000 },
     connectedPeers: () => [],
     livePeers: () => [],
+    allPeers: () => [],
+    isolatedMs: () => 0,
+    clusterVersion: () => SUPPORTED_VERSIONS.max,
   };
   return new PubSub(deps, scheduler, new MemoryBudget());
 }

@@ -38,6 +38,7 @@ export function openRedisPort(options: RespServerOptions) {
       pause: () => undefined,
       resume: () => undefined,
       setTimeout: () => undefined,
+      destroy: () => undefined,
       write(chunk: Buffer, written?: () => void) {
         if (written) defer?.(written);
         // The connection reuses its output buffer.

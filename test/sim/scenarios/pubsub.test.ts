@@ -1,8 +1,9 @@
-/** Publishers wait only for nodes that may have subscribers, and a confirmed subscriber misses nothing. */
+/** Publishers wait only for nodes that may have subscribers, and a confirmed subscriber misses nothing or is closed. */
 import { describe, expect, it, vi } from 'vitest';
 import type { Mode } from '../../../src/redis/connection/client.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';
+import type { RespValue } from '../../redis/support/resp-value.js';
 import { openRedisPort } from '../node/redis-port.js';
 import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
@@ -29,7 +30,9 @@ function connect(scenario: Scenario, node: number, mode: Mode = 'standalone') {
   const { process, resp } = scenario.node(node).running!;
   const { timeline } = scenario.cluster;
   const received: Plain[] = [];
-  const connection = openRedisPort(resp!)((reply) => received.push(plain(reply)), undefined, mode);
+  const destroy = vi.fn();
+  const onReply = (reply: RespValue) => received.push(plain(reply));
+  const connection = openRedisPort(resp!)(onReply, undefined, mode, { destroy });
   const send = (...lines: string[]): void => {
     const bytes = Buffer.concat(lines.map((line) => encodeCommand(line.split(' '))));
     process.receive('request', () => connection.onData(bytes));
@@ -45,7 +48,7 @@ function connect(scenario: Scenario, node: number, mode: Mode = 'standalone') {
     expect(timeline.now - start, `latency of ${line}`).toBeLessThan(maxMs);
     return reply;
   };
-  return { received, send, next, call };
+  return { received, send, next, call, isClosed: () => destroy.mock.calls.length > 0 };
 }
 
 const wire = (scenario: Scenario, from: number, to: number) =>
@@ -224,4 +227,122 @@ it('a restarted node learns which peers have subscribers', async () => {
   await scenario.advance(SETTLE_MS);
   freezeNode3(scenario);
   expect(await connect(scenario, 2).call('PUBLISH news 1', FAST_MS)).toBe(1);
+});
+
+describe('a subscriber that may have missed a message', () => {
+  async function subscribe(scenario: Scenario, node: number, line = 'SUBSCRIBE news') {
+    const subscriber = connect(scenario, node);
+    await subscriber.call(line);
+    return subscriber;
+  }
+
+  function cutLink(scenario: Scenario, a: number, b: number): void {
+    scenario.cluster.network.cut(scenario.node(a).id, scenario.node(b).id);
+    scenario.cluster.network.cut(scenario.node(b).id, scenario.node(a).id);
+  }
+
+  it('is closed before it gets a later message, unlike those of other nodes and channels', async () => {
+    const scenario = await open();
+    const [byName, byPattern, ...bystanders] = [
+      await subscribe(scenario, 3),
+      await subscribe(scenario, 3, 'PSUBSCRIBE n*'),
+      await subscribe(scenario, 3, 'SUBSCRIBE weather'),
+      await subscribe(scenario, 3, 'SSUBSCRIBE news'),
+      await subscribe(scenario, 2),
+    ];
+    const publisher = connect(scenario, 1);
+    scenario.isolate(3);
+    await scenario.advance(1200);
+    expect(await publisher.call('PUBLISH news 1')).toBe(1);
+    scenario.reconnect(3);
+    while (!byName.isClosed()) await publisher.call('PUBLISH news 2');
+    await scenario.advance(SETTLE_MS);
+    expect([byName.received, byPattern.received, byPattern.isClosed()]).toEqual([[], [], true]);
+    expect(bystanders.map(({ isClosed }) => isClosed())).toEqual([false, false, false]);
+  });
+
+  it('is closed through a third node if the link stays broken, and its publisher crashes', async () => {
+    const scenario = await open();
+    const subscriber = await subscribe(scenario, 3, 'SUBSCRIBE __keyspace@0__:a');
+    cutLink(scenario, 1, 3);
+    await scenario.advance(SETTLE_MS);
+    expect(subscriber.isClosed()).toBe(false);
+    await connect(scenario, 1).call('SET a 1');
+    await scenario.advance(300);
+    scenario.kill(1);
+    await scenario.until('it is closed', subscriber.isClosed, 1000);
+  });
+
+  it('is closed if more channels were missed than a notice holds', async () => {
+    const scenario = await open();
+    const subscriber = await subscribe(scenario, 3);
+    cutLink(scenario, 1, 3);
+    await scenario.advance(SETTLE_MS);
+    const { send, received } = connect(scenario, 1);
+    send(...Array.from({ length: 1100 }, (_, i) => `PUBLISH c${i} 1`), 'PUBLISH news 1');
+    await scenario.until('all are published', () => received.length === 1101);
+    await scenario.until('it is closed', subscriber.isClosed, 1000);
+  });
+
+  it('is closed if its announcement was lost while the publisher skipped its node', async () => {
+    const scenario = await open();
+    cutLink(scenario, 1, 3);
+    const subscriber = connect(scenario, 3);
+    subscriber.send('SUBSCRIBE news');
+    expect(await connect(scenario, 1).call('PUBLISH news 1', FAST_MS)).toBe(0);
+    await scenario.until('it is closed', subscriber.isClosed, SETTLE_MS);
+  });
+
+  it('is not closed by the crash and restart of another node, or of its own before it came', async () => {
+    const scenario = await open();
+    const subscriber = await subscribe(scenario, 2);
+    scenario.kill(1);
+    await scenario.advance(LINGER_MS);
+    expect(await connect(scenario, 3).call('PUBLISH news 1')).toBe(1);
+    await scenario.start(1);
+    await scenario.advance(300);
+    const newcomer = await subscribe(scenario, 1);
+    await scenario.advance(SETTLE_MS);
+    expect(await connect(scenario, 3).call('PUBLISH news 2')).toBe(2);
+    expect([subscriber.isClosed(), newcomer.isClosed()]).toEqual([false, false]);
+  });
+
+  it('is not closed by a pause of all nodes', async () => {
+    const scenario = await open();
+    const subscriber = await subscribe(scenario, 2);
+    for (const id of [1, 2, 3]) scenario.node(id).running!.process.pause();
+    await scenario.advance(LINGER_MS);
+    for (const id of [1, 2, 3]) scenario.node(id).running!.process.resume(true);
+    await scenario.advance(SETTLE_MS);
+    expect(await connect(scenario, 1).call('PUBLISH news 1')).toBe(1);
+    expect(subscriber.isClosed()).toBe(false);
+  });
+
+  it('is closed once if all nodes are cut off at once, which then refuse publishers', async () => {
+    const scenario = await open();
+    const subscribeAll = async () => [
+      await subscribe(scenario, 1),
+      await subscribe(scenario, 2, 'PSUBSCRIBE *'),
+      await subscribe(scenario, 3),
+    ];
+    const first = await subscribeAll();
+    const tracking = await subscribe(scenario, 3, 'SUBSCRIBE __redis__:invalidate');
+    for (const id of [1, 2, 3]) scenario.isolate(id);
+    await scenario.until('all are closed', () => first.every(({ isClosed }) => isClosed()), 5000);
+    const second = await subscribeAll();
+    expect(await connect(scenario, 1).call('PUBLISH news 1')).toMatch(/^-CLUSTERDOWN/);
+    await scenario.advance(LINGER_MS);
+    for (const id of [1, 2, 3]) scenario.reconnect(id);
+    await scenario.advance(LINGER_MS);
+    expect(await connect(scenario, 1).call('PUBLISH news 2')).toBe(3);
+    expect([...second, tracking].some(({ isClosed }) => isClosed())).toBe(false);
+  });
+
+  it('does not keep a last survivor from publishing if the others had no subscribers', async () => {
+    const scenario = await open();
+    for (const id of [2, 3]) scenario.kill(id);
+    await scenario.advance(LINGER_MS);
+    await subscribe(scenario, 1);
+    expect(await connect(scenario, 1).call('PUBLISH news 1')).toBe(1);
+  });
 });
