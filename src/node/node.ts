@@ -375,7 +375,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   closers.push(() => watch.close());
   environment.observer?.watch?.(watch);
-  const registration = new Registration(context, cluster, transport);
+  const registration = new Registration(context, cluster, transport, peerAuthPolicy);
   const delayMonitor = new DelayMonitor(context, raftStore, local, messenger);
   serveForwards(messenger, raftStore, clock, scheduler, routing.forward, memory);
   link.messenger = messenger;

@@ -49,6 +49,8 @@ export interface Identity {
   readonly requiresPeerAuth?: true;
   /** The node has run with a certificate or a peer secret, so its cluster can get users while it is down. */
   readonly hadPeerCredential?: true;
+  /** The credentials that all members had when this node last knew. If it has one, it starts by requiring it. */
+  readonly sharedPeerCredentials?: readonly string[];
   /** Set once the cluster has permanently removed this node. */
   readonly removed?: true;
   /** The node must not start until `rkv recover apply` has given it new replica IDs. */

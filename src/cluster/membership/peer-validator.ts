@@ -42,6 +42,8 @@ export class PeerValidator {
   readonly #connected = new Map<NodeId, PeerBoot & { frame: number }>();
   /** When each peer connected, until its boot is recorded. */
   readonly #unrecordedSince = new Map<NodeId, number>();
+  /** The last boot of each peer that was accepted without authentication. */
+  readonly #plaintextBoots = new Map<NodeId, string>();
   readonly #nextSaveAt = new Map<NodeId, number>();
   readonly #deps: PeerValidatorDeps;
 
@@ -58,6 +60,13 @@ export class PeerValidator {
   }
 
   readonly check = (hello: PeerHello): RefusalReason | null => {
+    const reason = this.#findRefusal(hello);
+    if (reason === null && hello.isUnauthenticated)
+      this.#plaintextBoots.set(hello.node, hello.bootId);
+    return reason;
+  };
+
+  #findRefusal(hello: PeerHello): RefusalReason | null {
     const { meta, dataDir, applied } = this.#deps;
     // Node IDs are never reused, so a removal holds even if the local metadata is stale.
     if (meta.metadata.removedNodes.includes(hello.node)) return 'removed-node';
@@ -67,12 +76,17 @@ export class PeerValidator {
     if (rejection !== null) return rejection;
     const recorded = dataDir.peerBoot(hello.node);
     const connected = this.#connected.get(hello.node) ?? null;
+    // Accepting a forged boot would disconnect the member, and then make it look like an old copy.
+    // A real successor connects once the connection of its predecessor has closed or timed out.
+    const isSamePlaintextBoot =
+      hello.bootId === connected?.bootId && hello.bootId === this.#plaintextBoots.get(hello.node);
+    if (!isTrusted && connected !== null && !isSamePlaintextBoot) return 'already-connected';
     if (!this.#unrecordedSince.has(hello.node))
       return isStaleCopy(hello, connected ?? recorded) ? 'old-boot' : null;
     if (isStaleCopy(hello, recorded)) return 'old-boot';
     // Either process may be the copy, so this refusal must not fence the node.
     return isStaleCopy(hello, connected) ? 'already-connected' : null;
-  };
+  }
 
   /**
    * Tracks a boot only after reaching the peer at its known address. An inbound handshake could

@@ -29,6 +29,8 @@ export interface NodeRecord {
   readonly nearlyFull?: true;
   /** What the node can prove to its peers: `certificate`, or the IDs of its secrets. Absent if nothing. */
   readonly peerCredentials?: readonly string[];
+  /** The node has recorded that all members share its credential, so it refuses plaintext after a restart. */
+  readonly expectsPeerAuth?: true;
   readonly lifecycle: NodeLifecycle;
 }
 

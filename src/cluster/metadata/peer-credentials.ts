@@ -39,24 +39,35 @@ export function nodesWithoutSharedCredential(metadata: ClusterMetadata): NodeRec
   return fewest;
 }
 
+/** The members that would accept plaintext after a restart, for all they know of the others. */
+function nodesExpectingPlaintext(metadata: ClusterMetadata): NodeRecord[] {
+  const members = currentMembers(metadata);
+  return members.length === 1 ? [] : members.filter((node) => !node.expectsPeerAuth);
+}
+
 /** Whether the cluster must stay below the version that would make its nodes refuse each other. */
 export const awaitsPeerCredentials = (metadata: ClusterMetadata): boolean =>
   metadata.clusterVersion < PEER_AUTH_CLUSTER_VERSION &&
   metadata.users !== undefined &&
-  nodesWithoutSharedCredential(metadata).length > 0;
+  checkFirstUser(metadata) !== null;
 
 /** Returns why the cluster cannot have its first user yet, or null. */
 export function checkFirstUser(metadata: ClusterMetadata): Rejection | null {
   const lacking = nodesWithoutSharedCredential(metadata);
-  if (lacking.length === 0) return null;
-  const [starting] = lacking;
+  const awaited = lacking.length > 0 ? lacking : nodesExpectingPlaintext(metadata);
+  const [first] = awaited;
+  if (first === undefined) return null;
   const ids = lacking.filter(hasRegistered).map(({ id }) => id);
-  const down = lacking.find(({ id }) => metadata.unreachableNodes.includes(id));
+  const down = awaited.find(({ id }) => metadata.unreachableNodes.includes(id));
   const ifGone = down
     ? `; if node ${down.id} is gone for good, run 'rkv node remove ${down.id}'`
     : '';
+  if (lacking.length === 0) {
+    const message = `node ${(down ?? first).id} has yet to learn that all nodes share a peer secret; start it if it is down${ifGone}`;
+    return reject('NOT_READY', message);
+  }
   if (ids.length === 0)
-    return reject('NOT_READY', `node ${starting?.id} has not finished its first start${ifGone}`);
+    return reject('NOT_READY', `node ${first.id} has not finished its first start${ifGone}`);
   const subject = ids.length === 1 ? `node ${ids[0]} has` : `nodes ${ids.join(', ')} have`;
   return conflict(
     `the first user needs nodes that authenticate each other, but ${subject} neither TLS nor a peer secret that all nodes share; ${PEER_SECRET_REMEDY}${ifGone}`,

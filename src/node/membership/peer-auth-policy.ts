@@ -5,7 +5,7 @@
  * @see docs/internals/peer-authentication.md
  */
 import { PEER_AUTH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
-import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
+import { type ClusterMetadata, findNode } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import {
   currentMembers,
@@ -21,6 +21,10 @@ export class PeerAuthPolicy {
   readonly #meta: MetadataState;
   readonly #credentials: readonly string[];
   #isConfirmedOpen = false;
+  /** Until this is set, the local metadata may predate this node's registration of `expectsPeerAuth`. */
+  #knowsOwnFlag = false;
+  /** The durable value of `Identity.sharedPeerCredentials`. */
+  #recordedCredentials: readonly string[];
   /** The cluster has users and enforces authentication. Neither can be undone, so this stays true. */
   #knowsUsers: boolean;
 
@@ -29,6 +33,7 @@ export class PeerAuthPolicy {
     this.#meta = meta;
     this.#credentials = peerCredentials(context.environment);
     this.#knowsUsers = context.dataDir.identity.requiresPeerAuth === true;
+    this.#recordedCredentials = context.dataDir.identity.sharedPeerCredentials ?? [];
   }
 
   /**
@@ -65,8 +70,32 @@ export class PeerAuthPolicy {
     );
   }
 
+  /**
+   * Returns what to register as `expectsPeerAuth`, once the identity file backs it. The cluster relies
+   * on the registered flag, so the file is emptied only once current metadata shows it withdrawn.
+   */
+  async recordSharedCredentials(): Promise<boolean> {
+    const { self, dataDir } = this.#context;
+    const shared = this.#sharedCredentials;
+    const isRegistered = findNode(this.#meta.metadata, self)?.expectsPeerAuth === true;
+    this.#knowsOwnFlag ||= isRegistered;
+    const isWithdrawn = this.#knowsOwnFlag && !isRegistered;
+    if ((shared.length > 0 || isWithdrawn) && shared.join() !== this.#recordedCredentials.join()) {
+      // A failed write is retried at the next call.
+      await dataDir.update({ sharedPeerCredentials: shared }).then(
+        () => {
+          this.#recordedCredentials = shared;
+        },
+        () => undefined,
+      );
+      this.onMetadata(this.#meta.metadata);
+    }
+    return shared.some((credential) => this.#recordedCredentials.includes(credential));
+  }
+
   /** Call with the result of a linearizable read. */
   onLatestMetadata(latest: ClusterMetadata): void {
+    this.#knowsOwnFlag ||= !findNode(latest, this.#context.self)?.expectsPeerAuth;
     if (latest.users === undefined) this.#isConfirmedOpen = true;
     this.onMetadata(latest);
   }
@@ -83,18 +112,23 @@ export class PeerAuthPolicy {
     }
     // Node 3 was down when the first user was created, and restarts with metadata that has none. Until it
     // catches up, any process could pose as a member and fetch its data. So it assumes users, unless
-    // that would cut it off from a member that has no secret.
-    const assumesUsers = isEnforced && !this.#isConfirmedOpen && this.#canAllMembersAuthenticate;
+    // that would cut it off from a member that has no secret. Its metadata may also lack the last
+    // registrations and the rise of the version, but the cluster waits for the identity file to have both.
+    const mayBeEnforced =
+      isEnforced || dataDir.identity.clusterVersion >= PEER_AUTH_CLUSTER_VERSION;
+    const isShared = this.#credentials.some((each) => this.#recordedCredentials.includes(each));
+    const assumesUsers = mayBeEnforced && !this.#isConfirmedOpen && isShared;
     // A founding node would otherwise form its cluster with any process that answers at a listed address.
     const isFounding = !dataDir.identity.bootstrapped && this.#credentials.length > 0;
     environment.peerAuth?.setRequired(this.#knowsUsers || assumesUsers || isFounding);
   }
 
-  get #canAllMembersAuthenticate(): boolean {
+  /** The credentials of this node that all registered members have too. */
+  get #sharedCredentials(): string[] {
     const others = currentMembers(this.#meta.metadata).filter(
       (node) => node.id !== this.#context.self && hasRegistered(node),
     );
-    return this.#credentials.some((credential) =>
+    return this.#credentials.filter((credential) =>
       others.every((node) => node.peerCredentials?.includes(credential)),
     );
   }

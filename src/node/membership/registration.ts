@@ -27,6 +27,7 @@ import { META_GROUP, nodeId } from '../../shard/ids.js';
 import type { NodeContext } from '../context.js';
 import { peerCredentials } from './credentials.js';
 import { MetadataWatcher } from './metadata-watcher.js';
+import type { PeerAuthPolicy } from './peer-auth-policy.js';
 
 const INTERVAL_MS = 1_000;
 const PROPOSE_TIMEOUT_MS = 2_000;
@@ -38,6 +39,7 @@ const UNREGISTERED_INTERVAL_MS = 50;
 export class Registration {
   readonly #context: NodeContext;
   readonly #cluster: ClusterContext;
+  readonly #peerAuthPolicy: PeerAuthPolicy;
   readonly #watcher: MetadataWatcher;
   /** The cluster version recorded in the data directory. */
   #persistedVersion: number;
@@ -46,7 +48,13 @@ export class Registration {
   #wasSkewed = false;
   #loggedOffsetMs: number;
 
-  constructor(context: NodeContext, cluster: ClusterContext, transport: Transport) {
+  constructor(
+    context: NodeContext,
+    cluster: ClusterContext,
+    transport: Transport,
+    peerAuthPolicy: PeerAuthPolicy,
+  ) {
+    this.#peerAuthPolicy = peerAuthPolicy;
     this.#context = context;
     this.#cluster = cluster;
     this.#watcher = new MetadataWatcher(context, cluster, transport);
@@ -75,7 +83,7 @@ export class Registration {
     this.#stopped = true;
   }
 
-  #nodeInfo(): NodeInfo {
+  #nodeInfo(expectsPeerAuth: boolean): NodeInfo {
     const { self, dataDir, nodeOptions, addresses, environment } = this.#context;
     const credentials = peerCredentials(environment);
     const min = this.#persistedVersion;
@@ -88,6 +96,7 @@ export class Registration {
       versions: { min, max: nodeOptions.options.holdClusterVersion ? min : SUPPORTED_VERSIONS.max },
       ...(this.#cluster.raftStore.health.diskSpaceLow ? { nearlyFull: true } : {}),
       ...(credentials.length > 0 ? { peerCredentials: credentials } : {}),
+      ...(expectsPeerAuth ? { expectsPeerAuth } : {}),
     };
   }
 
@@ -122,7 +131,7 @@ export class Registration {
 
   /** Returns whether this node's record is up to date. */
   async #register(): Promise<boolean> {
-    const info = this.#nodeInfo();
+    const info = this.#nodeInfo(await this.#peerAuthPolicy.recordSharedCredentials());
     if (isRegistered(findNode(this.#cluster.meta.metadata, info.id), info)) return true;
     const reply = await this.#propose({ op: 'register-node', node: info });
     if (reply?.ok === false) this.#context.failure.report(new RkvError(reply.code, reply.message));

@@ -60,6 +60,20 @@ describe('PeerValidator', () => {
     expect(validator.check({ ...hello('x', 1), isUnauthenticated: true })).toBeNull();
   });
 
+  it('lets no unauthenticated hello displace a connected member, once there are users', () => {
+    const { check, validator, meta } = setup();
+    meta.adopt({ ...meta.metadata, users: { ...NO_USERS, version: 1 } });
+    const plaintext = (bootId: string, count: number) =>
+      check({ ...hello(bootId, count), isUnauthenticated: true });
+    expect(check(hello('x', 1))).toBeNull();
+    expect([plaintext('forged', 9), plaintext('x', 1)]).toEqual(Array(2).fill('already-connected'));
+    // The member is rolled back to a build without authentication, and opens several streams.
+    validator.onPeerDown(nodeId(2));
+    expect([plaintext('y', 2), plaintext('y', 2)]).toEqual([null, null]);
+    expect(plaintext('forged', 9)).toBe('already-connected');
+    expect(check(hello('z', 3))).toBeNull();
+  });
+
   it('rejects an unknown node', () => {
     expect(setup().check(hello('x', 1, 'disk', 9))).toBe('unknown-node');
   });

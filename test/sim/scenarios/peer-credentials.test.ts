@@ -1,8 +1,9 @@
 /** When a cluster may have users, and what a node serves before it knows of them. */
 
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { PEER_AUTH_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import type { Options } from '../../../src/config/options.js';
+import { PeerAuth } from '../../../src/rpc/transport/peer-auth.js';
 import type { Caller } from '../../../src/server/auth/caller.js';
 import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { META_GROUP } from '../../../src/shard/ids.js';
@@ -75,6 +76,19 @@ describe('the first user', () => {
     expect(isOpen(s, 1)).toBe(false);
   });
 
+  it('waits for a node that was down while the others got the secret', async () => {
+    const s = await open({});
+    await restart(s, 3, SECRET);
+    s.kill(3);
+    for (const id of [1, 2]) await restart(s, id, SECRET);
+    await expect(addUser(s)).rejects.toThrow('node 3 has yet to learn that all nodes share');
+    await s.start(3);
+    await s.advance(3_000);
+    expect(s.node(3).dataDir.identity?.sharedPeerCredentials).toHaveLength(1);
+    s.kill(3);
+    await addUser(s);
+  });
+
   it('is checked before a restore of users changes anything', async () => {
     const s = await open({});
     const backup = { backupId: 'ab', revision: 1, wallOffsetMs: 0, hasUsers: true };
@@ -109,6 +123,25 @@ describe('a restarted node without users', () => {
     s.reconnect(3);
     expect((await request(s, 3, 'GET /v1/kv/:key'))?.check([])?.code).toBe('UNAUTHENTICATED');
     expect(inspector.isAuthenticated).toBe(false);
+  });
+
+  it('requires the secret until it has caught up, unless a member has given it up', async () => {
+    const s = await open({});
+    const { mock, mockRestore } = vi.spyOn(PeerAuth.prototype, 'setRequired');
+    onTestFinished(mockRestore);
+    const requiresAfterRestart = async (): Promise<boolean> => {
+      const earlier = new Set(mock.contexts);
+      s.isolate(3);
+      await restart(s, 3);
+      const { isRequired } = mock.contexts.find((auth) => !earlier.has(auth)) as PeerAuth;
+      s.reconnect(3);
+      await s.advance(3_000);
+      return isRequired;
+    };
+    for (const id of [3, 1, 2]) await restart(s, id, SECRET);
+    expect(await requiresAfterRestart()).toBe(true);
+    await restart(s, 1, { peerSecretFile: null });
+    expect(await requiresAfterRestart()).toBe(false);
   });
 
   it('leaves a bystander open, even without a quorum', async () => {
