@@ -210,7 +210,7 @@ export const isErrorReply = (reply: Reply | undefined): reply is ErrorReply =>
 
 /** Converts a command's failure to the error of the typed APIs, whose code replaces the prefix. */
 export const replyError = ({ code, text }: ErrorReply): RkvError =>
-  new RkvError(code, bulk(text.replace(/^(ERR|WRONGTYPE|NOPERM) /, '')).toString());
+  new RkvError(code, bulk(text.replace(/^(ERR|WRONGTYPE|NOPERM|LOADING) /, '')).toString());
 
 /**
  * Returns a successful reply. `Shape` is what the command is known to return, and is not checked.

@@ -43,6 +43,7 @@ const PREFIX: Partial<Record<ErrorCode, string>> = {
   MOVED: 'TRYAGAIN',
   STALE: 'TRYAGAIN',
   QUARANTINED: 'TRYAGAIN',
+  RESTORING: 'LOADING',
   FULL: 'OOM',
   WRONG_TYPE: 'WRONGTYPE',
   NOT_ALLOWED: 'NOPERM',

@@ -68,6 +68,6 @@ export const subcommandSyntaxError = (container: string, subcommand: string): Co
   new CommandError(
     `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try ${container} HELP.`,
   );
-export const RESTORING = new TxnAbortedError(`ERR ${ERRORS.RESTORING.help}`, 'RESTORING');
+export const RESTORING = new TxnAbortedError(`LOADING ${ERRORS.RESTORING.help}`, 'RESTORING');
 export const IMPORTING = new TxnAbortedError(`ERR ${ERRORS.IMPORTING.help}`, 'IMPORTING');
 export const IMPORT_ENDED = new TxnAbortedError(`ERR ${ERRORS.IMPORT_ENDED.help}`, 'IMPORT_ENDED');

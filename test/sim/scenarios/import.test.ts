@@ -8,8 +8,11 @@ import { RkvError } from '../../../src/common/errors.js';
 import type { Options } from '../../../src/config/options.js';
 import type { LockTable } from '../../../src/kv/participant/lock-table.js';
 import type { Admin } from '../../../src/server/admin.js';
+import { encodeCommand } from '../../redis/support/encode-command.js';
+import { type Plain, plain } from '../../redis/support/resp-client.js';
 import { requestJob, requestMerge } from '../jobs.js';
 import type { Watcher } from '../node/observer.js';
+import { openRedisPort } from '../node/redis-port.js';
 import { buildExec } from '../workload/operation.js';
 import { type Attempt, command, replyText } from './client.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
@@ -82,6 +85,15 @@ async function open(options: Partial<Options>, config: ScenarioOptions = {}): Pr
   return s;
 }
 
+async function askRedisPort(s: Scenario, line: string): Promise<Plain> {
+  const { process, resp } = s.node(1).running!;
+  const replies: Plain[] = [];
+  const connection = openRedisPort(resp!)((reply) => replies.push(plain(reply)));
+  process.receive('request', () => connection.onData(encodeCommand(line.split(' '))));
+  await s.until('the reply arrives', () => replies.length > 0);
+  return replies[0]!;
+}
+
 const lockTables = (s: Scenario, node: number): LockTable[] =>
   [...s.node(node).running!.raftStore!.replicas.values()].flatMap(({ group, stateMachine }) =>
     group > 0 && stateMachine ? [stateMachine.locks] : [],
@@ -97,6 +109,8 @@ describe.for(Object.entries(PATHS))('a batch %s', ([, options]) => {
     await run(s, batch(2, ['rpush l x', 'rename l a2', ...INCR_ALL]));
     for (const read of [GET_ALL, 'get a', 'type a', 'keys *', 'dbsize', exec('get a', 'get b')])
       expect(await run(s, read)).toBe('RESTORING');
+    for (const read of [GET_ALL, 'get a', 'keys *', 'dbsize'])
+      expect(await askRedisPort(s, read)).toMatch(/^-LOADING the cluster is closed/);
     expect(await run(s, 'mset a 1 b 1')).toBe('IMPORTING');
     expect(await copy(false)).toBe('ok');
     // A delayed duplicate of the first start must not close the keys again.
