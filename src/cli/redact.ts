@@ -1,8 +1,8 @@
 /** Keeps the password of a URL in an argument or variable out of everything that goes to stderr. */
 import { REDACTED, redactUrls } from '../common/redact.js';
 
-/** `scheme://user:password@host`, or without a scheme `user:password@host:port`. */
-const WITH_SCHEME = /:\/\/([^:/]*):(.+)@([^@:/,]*)/s;
+/** `scheme://user:password@host` or `scheme://password@host`, or without a scheme `user:password@host:port`. */
+const WITH_SCHEME = /:\/\/(?:([^:/]*):|(?<=rediss?:\/\/)|(?=[^/]*@))(.+)@([^@:/,]*)/s;
 const WITHOUT_SCHEME = /^(?:--[\w-]+=)?([^:/]*):(.+)@([^@:/,]+):\d+$/s;
 
 /** Returns the length of the longest start of `password` for which `matches` holds, or 0. */
@@ -31,7 +31,8 @@ export function redact(
     const hasScheme = input.includes('://');
     const [, user, password, host] = (hasScheme ? WITH_SCHEME : WITHOUT_SCHEME).exec(input) ?? [];
     if (password === undefined) continue;
-    const [before, after] = [`${hasScheme ? '/' : ''}${user}:`, `@${host}`];
+    const before = user === undefined ? '://' : `${hasScheme ? '/' : ''}${user}:`;
+    const after = `@${host}`;
     const start = longestMatch(password, (n) => text.includes(before + password.slice(0, n)));
     if (start > 0)
       text = text.replaceAll(before + password.slice(0, start), () => before + REDACTED);

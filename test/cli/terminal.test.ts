@@ -110,8 +110,11 @@ it('shows any bytes safely, and any text as the same JSON or YAML', async () => 
 describe('the password of a URL', () => {
   const PASSWORDS = ['sec7ret', 'sec#ret', 'sec/ret', 'sec@ret', 'sec,ret', 'sec ret', 'sec:"ret'];
 
-  it.each(PASSWORDS)('%s is not repeated by a usage error', async (password) => {
-    const url = `redis://ann:${password}@db:6379`;
+  const LONE_PASSWORDS = PASSWORDS.filter((password) => !password.includes(':'));
+  const USER_INFOS = [...PASSWORDS.map((password) => `ann:${password}`), ...LONE_PASSWORDS];
+
+  it.each(USER_INFOS)('%s is not repeated by a usage error', async (userInfo) => {
+    const url = `redis://${userInfo}@db:6379`;
     process.argv.push(url);
     onTestFinished(() => void process.argv.pop());
     for (const argv of [[url], ['--endpoints', url], ['--timeout', url], [`--from=${url}`]]) {
@@ -137,6 +140,17 @@ describe('the password of a URL', () => {
     expect(redactUrls('{"a":"/tmp/redis:/u:p\\"w@h","b":"http://h:1","c":"x@y"}')).toBe(
       '{"a":"/tmp/redis:/u:***@h","b":"http://h:1","c":"x@y"}',
     );
+  });
+
+  it('is hidden if it has no colon before it, unlike an @ in a path', () => {
+    const urls = ['redis://secret@db:6379/0', 'rediss://sec/ret@db', 'https://token@host/a'];
+    expect(urls.map(redactUrls)).toEqual([
+      'redis://***@db:6379/0',
+      'rediss://***@db',
+      'https://***@host/a',
+    ]);
+    for (const text of ['s3://bucket/a@b', 'file:///x/@scope/y', 'redis://db/0 a@b'])
+      expect(redact(text, [text.split(' ')[0]])).toBe(text);
   });
 
   it.each(['sec#ret', 'sec/ret', '123/ret', 'sec?ret', '100%ret'])('%s gets its cause', (text) => {
