@@ -46,6 +46,9 @@ export default class Export extends ClientCommand<typeof Export> {
     'allow-changes': Flags.boolean({
       description: 'Read key by key, and accept that the copy may hold parts of transactions',
     }),
+    'skip-unreadable': Flags.boolean({
+      description: 'Leave out the function libraries and indexes that this user may not read',
+    }),
     'allow-incomplete': allowIncompleteFlag,
     force: Flags.boolean({ description: 'Replace the file if it exists' }),
   };
@@ -74,6 +77,7 @@ export default class Export extends ClientCommand<typeof Export> {
           database,
           rdb,
           allowsChanges: this.flags['allow-changes'],
+          skipsUnreadable: this.flags['skip-unreadable'],
           timeoutMs: this.timeoutMs,
           // After `rkv export | head`, the nodes would otherwise keep their views for a minute.
           onSnapshot: (release) =>

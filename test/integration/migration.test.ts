@@ -513,6 +513,15 @@ it('lets a user without the backup right export only keys that stay the same', a
   expect(await exportAs('reader')).toMatchObject(quiet);
   expect(await exportAs('scanner', '--prefix', 'shop:')).toMatchObject(quiet);
 
+  for (const rule of ['-function|list', '-ft._list']) {
+    await target.acl('SETUSER', 'partial', 'on', '>secret', '~*', '+@all', '-@dangerous', rule);
+    expect(await exportAs('partial')).toMatchObject(failed(4, 'add --skip-unreadable'));
+  }
+  expect(await exportAs('partial', '--skip-unreadable')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('search indexes, so they are left out'),
+  });
+
   await whileWriting(transfer(target), async () => {
     expect(await exportAs('shop', '--prefix', 'shop:')).toMatchObject(quiet);
     // Without the right to count the keys in a transaction, any write could hide a key.

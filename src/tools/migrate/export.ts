@@ -28,6 +28,8 @@ export interface ExportOptions {
   readonly rdb?: RdbOptions | undefined;
   /** Reads key by key instead of from a snapshot, and does not check that the keys stay the same. */
   readonly allowsChanges: boolean;
+  /** Leaves out libraries and indexes that the user may not read, with a warning instead of an error. */
+  readonly skipsUnreadable: boolean;
   /** How long to retry one step, in milliseconds. */
   readonly timeoutMs: number;
   /** Gets the call that frees the nodes' views, for a process that must exit before the export ends. */
@@ -73,13 +75,12 @@ export async function* scanCluster(
   } while (cursor !== null);
 }
 
-/** Sees only the indexes that the user may search. A node of 1.0.0 does not know the command. */
-async function hasIndexes(client: Client): Promise<boolean> {
-  const names = await client.call('FT._LIST', []).catch((error: RkvError) => {
-    if (error.code !== 'NOT_ALLOWED' && error.code !== 'UNKNOWN_COMMAND') throw error;
-    return [];
-  });
-  return (names as unknown[]).length > 0;
+/** A user who may export all keys sees all indexes in this list. A node of 1.0.0 does not know the command. */
+async function mayHaveIndexes(client: Client): Promise<boolean> {
+  const names = await ifAllowed(client.call('FT._LIST', [])).catch((error: RkvError) =>
+    error.code === 'UNKNOWN_COMMAND' ? [] : Promise.reject(error),
+  );
+  return names === undefined || (names as unknown[]).length > 0;
 }
 
 /** Keys with a prefix are only a part of the data, so they come without libraries and indexes. */
@@ -141,21 +142,20 @@ async function* readKeyByKey(
   client: Client,
   selection: SnapshotOptions,
   noSnapshot: RkvError | null,
-  { rdb, warn }: ExportOptions,
+  { skipsUnreadable, warn }: ExportOptions,
 ): AsyncGenerator<KeyRecord> {
   const { databases, prefix, definitions } = selection;
   const before = await readDefinitions(client, selection);
   definitions.libraries.push(...(before.libraries ?? []));
   definitions.indexes.push(...(before.indexes ?? []));
-  if (!before.libraries && rdb)
-    throw new RkvError(
-      'NOT_ALLOWED',
-      'this user may not run FUNCTION LIST, so the file could lack function libraries',
-    );
-  if (!before.libraries)
-    warn('any function libraries are left out: this user may not run FUNCTION LIST');
-  if (!before.indexes && (await hasIndexes(client)))
-    warn('the search indexes are left out: reading them needs the right backup or admin');
+  const leaveOut = (what: string): void => {
+    const message = `this user may not read ${what}`;
+    const hint = 'export as an administrator, or add --skip-unreadable to leave them out';
+    if (!skipsUnreadable) throw new RkvError('NOT_ALLOWED', message, { hint });
+    warn(`${message}, so they are left out`);
+  };
+  if (!before.libraries) leaveOut('the function libraries (FUNCTION LIST)');
+  if (!before.indexes && (await mayHaveIndexes(client))) leaveOut('the search indexes');
   if (noSnapshot === null) return yield* scanRecords(client, selection, null);
   const positions = await logPositions(client);
   const check = new RevisionCheck({
@@ -212,8 +212,8 @@ async function* readCluster(
 /**
  * Writes the cluster's data as of one moment. After a failure, an import refuses what has been written.
  *
- * @throws {RkvError} `CONFLICT` if the cluster gave no snapshot and the data changed meanwhile, or
- *   `NOT_READY` while `rkv migrate follow` is copying keys.
+ * @throws {RkvError} `CONFLICT` if the cluster gave no snapshot and the data changed meanwhile,
+ *   `NOT_ALLOWED` if the user may not read all of it, or `NOT_READY` while `rkv migrate follow` is copying keys.
  */
 export async function exportKeys(client: Client, options: ExportOptions): Promise<Totals> {
   const { database, prefix = '', rdb, timeoutMs, warn } = options;

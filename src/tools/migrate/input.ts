@@ -5,7 +5,7 @@ import { RkvError } from '../../common/errors.js';
 import { fileOrStdin, inputName, readChunks } from '../../common/user-file.js';
 import { fileError } from '../output-file.js';
 import { readNdjson } from './ndjson.js';
-import { appendOnlyFileError, rdbVersion, readRdb, verifyRdb } from './rdb-file.js';
+import { rdbVersion, readRdb, startsAppendOnlyFile, verifyRdb } from './rdb-file.js';
 import type { RecordReader, Totals } from './records.js';
 import { SeekableFile } from './seekable-file.js';
 
@@ -23,6 +23,11 @@ export async function openSeekable(
   return file;
 }
 
+const appendOnlyFileError = (name: string, kind: string): RkvError =>
+  new RkvError('USAGE', `${name} is ${kind}, and rkv cannot replay its commands`, {
+    hint: 'start Redis with its append-only files, and use rkv import --from, or SAVE and import that dump.rdb',
+  });
+
 /** Names the files that are easily mistaken for an export, by their first bytes. */
 function refuseOtherFormats(file: SeekableFile, name: string): void {
   const start = toByteKey(file.subarray(0, 64));
@@ -38,6 +43,9 @@ function refuseOtherFormats(file: SeekableFile, name: string): void {
     throw appendOnlyFileError(name, 'an append-only file (AOF)');
   if (/^file \S+ seq \d/.test(start))
     throw appendOnlyFileError(name, 'the manifest of an append-only file (AOF)');
+  // The name also tells a base whose writer has not marked it.
+  if (startsAppendOnlyFile(file) || /\.\d+\.base\.rdb$/.test(name))
+    throw appendOnlyFileError(name, 'the base or RDB preamble of an append-only file (AOF)');
 }
 
 /**

@@ -72,7 +72,7 @@ const END = 255;
  * name and the arguments of FT.CREATE. Redis and Valkey ignore fields that they do not know.
  */
 const INDEX_FIELD = 'rkv-index';
-/** Either auxiliary field, with the integer 1, marks the RDB preamble of an append-only file. */
+/** Either auxiliary field, with the integer 1, marks the preamble or base of an append-only file. */
 const AOF_FIELDS = ['aof-preamble\xc0\x01', 'aof-base\xc0\x01'];
 /** Redis writes that field first, after a few other short ones. */
 const AOF_FIELD_WITHIN_BYTES = 512;
@@ -89,10 +89,11 @@ export function rdbVersion(file: ByteSource): number | null {
 const damaged = (name: string, reason: string): RkvError =>
   new RkvError('USAGE', `${name} is damaged or truncated: ${reason}`);
 
-export const appendOnlyFileError = (name: string, kind: string): RkvError =>
-  new RkvError('USAGE', `${name} is ${kind}, and rkv cannot replay its commands`, {
-    hint: 'start Redis with its append-only files, and use rkv import --from, or SAVE and import that dump.rdb',
-  });
+/** Whether an RDB file is the start of an append-only file. Later writes follow it, or are in other files. */
+export function startsAppendOnlyFile(file: ByteSource): boolean {
+  const start = toByteKey(file.subarray(0, AOF_FIELD_WITHIN_BYTES));
+  return rdbVersion(file) !== null && AOF_FIELDS.some((field) => start.includes(field));
+}
 
 const hasChecksum = (file: ByteSource): boolean =>
   (rdbVersion(file) ?? 0) >= FIRST_VERSION_WITH_CHECKSUM;
@@ -117,12 +118,7 @@ export async function verifyRdb(
   if (!hasChecksum(file)) return;
   const end = checksumPosition(file);
   const footer = file.subarray(end - 1, end + CHECKSUM_BYTES);
-  if (end <= HEADER_BYTES || footer[0] !== END) {
-    const start = toByteKey(file.subarray(0, AOF_FIELD_WITHIN_BYTES));
-    throw AOF_FIELDS.some((field) => start.includes(field))
-      ? appendOnlyFileError(name, 'an append-only file (AOF) with an RDB preamble')
-      : damaged(name, 'its end is missing');
-  }
+  if (end <= HEADER_BYTES || footer[0] !== END) throw damaged(name, 'its end is missing');
   const expected = footer.readBigUInt64LE(1);
   // The server was configured with `rdbchecksum no`.
   if (expected === 0n) return;

@@ -16,8 +16,10 @@ import type { Call } from './source-key.js';
 const ENTRY_BYTES = 16;
 /** KEYS delays the writes to its prefix, and returns all names in one reply. */
 const MAX_LISTED_KEYS = 100_000;
+/** The count also looks up the keys that expire this close to it, which covers the second scan. */
+const EXPIRY_WINDOW_MS = 60_000;
+const MAX_CONFIRMED_KEYS = 10_000;
 /** DBSIZE includes expired keys until their shard deletes them, which it does ten times a second. */
-const PURGE_DELAY_MS = 1000;
 const COUNT_ATTEMPTS = 5;
 const COUNT_RETRY_MS = 200;
 
@@ -26,6 +28,12 @@ export interface ScannedKey {
   readonly revision: number;
   /** Unix milliseconds. */
   readonly expiresAt: number | null;
+}
+
+interface ExpiringKey {
+  readonly database: number;
+  readonly key: Uint8Array;
+  readonly expiresAt: number;
 }
 
 /** The selected keys of a cluster, reached through either its own protocol or its Redis port. */
@@ -79,23 +87,52 @@ class ScanDigest {
   }
 }
 
-/** Counts the keys in one transaction. Returns null if the cluster refuses, as it may for this user. */
-async function countAtOnce({ databases, prefix, call }: CheckedKeys): Promise<number | null> {
+/** The keys at one moment between the two scans. */
+interface Tally {
+  readonly count: number;
+  /** Whether the count leaves out expired keys that are still stored. */
+  readonly isExact: boolean;
+  /** The expiry times of keys from the first scan that were there, and may not live until the second. */
+  readonly confirmedExpiries: readonly number[];
+}
+
+/**
+ * Counts the keys in one transaction. Returns null if the cluster refuses, as it may for this user.
+ *
+ * @param isExact - Uses KEYS instead of DBSIZE.
+ * @param expiring - Keys to look up in the same transaction.
+ */
+async function countAtOnce(
+  { databases, prefix, call }: CheckedKeys,
+  isExact: boolean,
+  expiring: readonly ExpiringKey[],
+): Promise<Tally | null> {
   const pattern = Buffer.from(`${prefix.replace(/[\\*?[\]]/g, '\\$&')}*`);
-  const commands = databases.map(
-    (database): Command =>
-      prefix === ''
-        ? { name: 'dbsize', database, args: [] }
-        : { name: 'keys', database, args: [pattern] },
-  );
+  const commands = [
+    ...expiring.map(
+      ({ database, key }): Command => ({ name: 'pexpiretime', database, args: [key] }),
+    ),
+    ...databases.map(
+      (database): Command =>
+        isExact
+          ? { name: 'keys', database, args: [pattern] }
+          : { name: 'dbsize', database, args: [] },
+    ),
+  ];
   const { name, args } = encodeExec({ watched: [], commands }, 0);
   try {
     const replies = await call<(number | Buffer[] | Error)[]>(name, ...(args as Buffer[]));
     if (replies.some((reply) => reply instanceof Error)) return null;
-    return replies.reduce(
-      (sum: number, reply) => sum + (Array.isArray(reply) ? reply.length : Number(reply)),
-      0,
-    );
+    const count = replies
+      .slice(expiring.length)
+      .reduce(
+        (sum: number, reply) => sum + (Array.isArray(reply) ? reply.length : Number(reply)),
+        0,
+      );
+    const confirmedExpiries = expiring
+      .map(({ expiresAt }) => expiresAt)
+      .filter((expiresAt, i) => Number(replies[i]) === expiresAt);
+    return { count, isExact, confirmedExpiries };
   } catch (error) {
     if (error instanceof RkvError && error.code !== 'UNREACHABLE') return null;
     throw error;
@@ -106,6 +143,9 @@ export class RevisionCheck {
   readonly #keys: CheckedKeys;
   readonly #first = new ScanDigest();
   readonly #second = new ScanDigest();
+  /** Those of the first scan, up to `MAX_LISTED_KEYS`. */
+  readonly #expiring: ExpiringKey[] = [];
+  #seenCount = 0;
 
   constructor(keys: CheckedKeys) {
     this.#keys = keys;
@@ -114,15 +154,31 @@ export class RevisionCheck {
   /** Takes a page of the first scan. Its values must not have been read before it. */
   add(database: number, keys: readonly ScannedKey[]): void {
     this.#first.add(database, keys);
+    this.#seenCount += keys.length;
+    for (const { key, expiresAt } of keys) {
+      if (expiresAt === null || this.#expiring.length === MAX_LISTED_KEYS) continue;
+      // A key is a view of its whole page.
+      this.#expiring.push({ database, key: Buffer.from(key), expiresAt });
+    }
   }
 
-  /** Call once, after reading the last value. Scans the keys again. */
+  /**
+   * Call once, after reading the last value. Counts the keys, and scans them again.
+   *
+   * @throws {RkvError} `CONFLICT` if expired keys could account for a count that is too high.
+   */
   async mayHaveChanged(): Promise<boolean> {
-    if (await this.#mayHaveUnseenKeys()) return true;
+    const tally = await this.#count();
+    if (tally === null && !(await this.#keys.isIdle())) return true;
     for (const database of this.#keys.databases)
       for await (const keys of this.#keys.scan(database)) this.#second.add(database, keys);
     const now = await this.#keys.now();
-    return (await this.#first.aliveAt(now)).sum !== (await this.#second.aliveAt(now)).sum;
+    if ((await this.#first.aliveAt(now)).sum !== (await this.#second.aliveAt(now)).sum) return true;
+    if (tally === null || (await this.#isExplained(tally, now))) return false;
+    if (tally.isExact || tally.count > this.#seenCount) return true;
+    throw new RkvError('CONFLICT', 'keys expired during the copy, so changes cannot be ruled out', {
+      hint: 'run rkv export as a user with the right backup, or add --allow-changes',
+    });
   }
 
   close(): void {
@@ -130,16 +186,33 @@ export class RevisionCheck {
     this.#second.close();
   }
 
+  /**
+   * Whether the first scan has seen every counted key. One that is alive at `now` is confirmed by the
+   * second scan. One that has expired by then counts only if the transaction has confirmed it.
+   */
+  async #isExplained({ count, confirmedExpiries }: Tally, now: number): Promise<boolean> {
+    const expired = confirmedExpiries.filter((expiresAt) => expiresAt <= now);
+    return count <= (await this.#first.aliveAt(now)).count + expired.length;
+  }
+
   /** Finds a key that both scans would miss, because it keeps moving to names that they have passed. */
-  async #mayHaveUnseenKeys(): Promise<boolean> {
-    for (let attempt = 0; attempt < COUNT_ATTEMPTS; attempt++) {
-      if (attempt > 0) await setTimeout(COUNT_RETRY_MS);
-      const { count: seen } = await this.#first.aliveAt((await this.#keys.now()) - PURGE_DELAY_MS);
-      const isCountable = this.#keys.prefix === '' || seen <= MAX_LISTED_KEYS;
-      const count = isCountable ? await countAtOnce(this.#keys) : null;
-      if (count === null) return !(await this.#keys.isIdle());
-      if (count <= seen) return false;
+  async #count(): Promise<Tally | null> {
+    const keys = this.#keys;
+    const isListable = this.#seenCount <= MAX_LISTED_KEYS;
+    const count = async (isExact: boolean): Promise<Tally | null> => {
+      const now = await keys.now();
+      const soon = this.#expiring
+        .filter(({ expiresAt }) => Math.abs(expiresAt - now) <= EXPIRY_WINDOW_MS)
+        .sort((a, b) => Math.abs(a.expiresAt - now) - Math.abs(b.expiresAt - now));
+      return countAtOnce(keys, isExact, soon.slice(0, MAX_CONFIRMED_KEYS));
+    };
+    if (keys.prefix !== '') return isListable ? count(true) : null;
+    for (let attempt = 1; ; attempt++) {
+      const tally = await count(false);
+      if (tally === null || (await this.#isExplained(tally, await keys.now()))) return tally;
+      const exact = isListable ? await count(true) : null;
+      if (exact !== null || attempt === COUNT_ATTEMPTS) return exact ?? tally;
+      await setTimeout(COUNT_RETRY_MS);
     }
-    return true;
   }
 }

@@ -79,6 +79,10 @@ describe('an export', () => {
 const COMMANDS = '*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n';
 const RDB = readFileSync(new URL('fixtures/redis-6.2.rdb', import.meta.url), 'latin1');
 const PREAMBLE = RDB.replace('aof-preamble\xc0\x00', 'aof-preamble\xc0\x01');
+const BASE = readFileSync(new URL('fixtures/redis-8.8.rdb', import.meta.url), 'latin1').replace(
+  'aof-base\xc0\x00',
+  'aof-base\xc0\x01',
+);
 
 it.each<[string, string | Buffer]>([
   ['is empty', ''],
@@ -97,7 +101,8 @@ it.each<[string, string | Buffer]>([
   ['is compressed', gzipSync(EXPORT)],
   ['is a backup', 'rkv.backup\n\x04'],
   ['is an append-only file (AOF),', COMMANDS],
-  ['(AOF) with an RDB preamble', Buffer.from(PREAMBLE + COMMANDS, 'latin1')],
+  ['RDB preamble of an append-only file', Buffer.from(PREAMBLE + COMMANDS, 'latin1')],
+  ['is the base or RDB preamble', Buffer.from(BASE, 'latin1')],
   ['manifest of an append-only file', 'file appendonly.aof.1.base.rdb seq 1 type b\n'],
 ])('refuses an input with "%s"', async (message, contents) => {
   await expect(read(contents)).rejects.toThrow(message);

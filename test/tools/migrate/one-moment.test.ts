@@ -1,6 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
+import { runToEnd } from '../../../src/common/steps.js';
+import { decodeExec } from '../../../src/kv/commands/transaction.js';
 import { LIST } from '../../../src/kv/handler/txn.js';
 import {
   type BackupChunk,
@@ -76,7 +78,19 @@ describe('the check by revisions', () => {
     revision,
     expiresAt,
   });
-  const counting = (count: number) => ({ call: (async () => [count]) as Call });
+  /**
+   * @param live - The number of live keys.
+   * @param gone - The keys of `FIRST` that are not among them.
+   */
+  const counting = (live: number, { gone = [''], unpurged = 0, mayList = true } = {}) => ({
+    call: (async (_name, ...args) =>
+      runToEnd(decodeExec(args as Buffer[])).commands.map(({ name, args: [arg] }) => {
+        if (name === 'dbsize') return live + unpurged;
+        if (name === 'keys') return mayList ? Array(live).fill('') : new Error('NOPERM');
+        const found = FIRST.find((item) => `${item.key}` === `${arg}` && !gone.includes(`${arg}`));
+        return found?.expiresAt ?? -2;
+      })) as Call,
+  });
   const denied = { call: () => Promise.reject(new RkvError('NOT_ALLOWED', 'no')) };
   const FIRST = [key('a'), key('b'), key('brief', 1, 1000), key('later', 1, 1001)];
   const without = (name: string) => FIRST.filter((item) => `${item.key}` !== name);
@@ -91,7 +105,13 @@ describe('the check by revisions', () => {
     ['the deletion of an expiring key', true, without('later')],
     ['a longer life', true, [...without('brief'), key('brief', 2, 2000)]],
     ['a key that both scans miss', true, FIRST, counting(5)],
-    ['such a key, after two others have expired', true, FIRST, { ...counting(3), now: () => 9000 }],
+    ['such a key, just after another has expired', true, FIRST, counting(4, { gone: ['brief'] })],
+    [
+      'an expired key that is still stored',
+      false,
+      FIRST,
+      counting(3, { gone: ['brief'], unpurged: 1 }),
+    ],
     ['no count in a busy cluster', true, FIRST, denied],
     ['no count in an idle cluster', false, FIRST, { ...denied, isIdle: () => true }],
   ])('takes %s for a change: %s', async (_, expected, second, overrides = {}) => {
@@ -109,6 +129,22 @@ describe('the check by revisions', () => {
     onTestFinished(() => check.close());
     check.add(0, FIRST);
     expect(await check.mayHaveChanged()).toBe(expected);
+  });
+
+  it('fails if only DBSIZE is allowed, and an expired key could hide a moving one', async () => {
+    const check = new RevisionCheck({
+      databases: [0],
+      prefix: '',
+      ...counting(4, { gone: ['brief'], mayList: false }),
+      async *scan() {
+        yield FIRST;
+      },
+      now: () => 1000,
+      isIdle: () => false,
+    });
+    onTestFinished(() => check.close());
+    check.add(0, FIRST);
+    await expect(check.mayHaveChanged()).rejects.toThrow('changes cannot be ruled out');
   });
 });
 
