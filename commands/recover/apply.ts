@@ -23,7 +23,7 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
       { checkLostNodesUnreachable, inDoubtReport, planTable, planWarnings, warningsReport },
     ] = await Promise.all([
       import('../../src/tools/recover/apply.js'),
-      import('../../src/tools/recover/plan.js'),
+      import('../../src/tools/recover/plan-file.js'),
       import('../../src/cli/recover.js'),
     ]);
     const plan = await readPlan(this.args.plan);

@@ -33,9 +33,10 @@ export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
 
   async run(): Promise<void> {
     const { out, force } = this.flags;
-    const [{ planRecovery, writePlan }, { checkLostNodesUnreachable, planTable }] =
+    const [{ planRecovery }, { writePlan }, { checkLostNodesUnreachable, planTable }] =
       await Promise.all([
         import('../../src/tools/recover/plan.js'),
+        import('../../src/tools/recover/plan-file.js'),
         import('../../src/cli/recover.js'),
       ]);
     const plan = await planRecovery(this.args.dirs, { force });

@@ -63,5 +63,6 @@ export async function readPem(path: string, source: string): Promise<string> {
     });
   const lastBegin = pem.lastIndexOf('-----BEGIN ');
   if (lastBegin >= 0 && pem.includes('\n-----END ', lastBegin)) return pem;
-  throw new RkvError('USAGE', `${source}: ${path} is not a complete PEM file`);
+  const problem = pem.trim() === '' ? 'is empty' : 'is not a complete PEM file';
+  throw new RkvError('USAGE', `${source}: ${path} ${problem}`);
 }

@@ -2,7 +2,7 @@
 
 import { systemClock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
-import { type Line, readChunks, readLines } from '../common/user-file.js';
+import { checkJsonLimits, overLimit, readChunks, readLines } from '../common/user-file.js';
 import {
   formatHistoryLine,
   HistoryError,
@@ -22,8 +22,9 @@ import {
 const FORMAT_HINT = 'one JSON object per line, as written by rkv bench --record';
 
 /** Fits an operation with the largest value and an equally large reply. */
-const LINE_LIMIT = { of: 'a line of a history', maxBytes: 32 * 1024 * 1024 };
-const MAX_STRUCTURE_LENGTH = 4096;
+const LINE_LIMIT = { of: 'a line of a history', maxBytes: 32 * 1024 * 1024, maxValues: 4096 };
+/** The checker holds every operation in memory. */
+const FILE_LIMIT = { of: 'a history', maxBytes: 1024 * 1024 * 1024, maxLines: 5_000_000 };
 
 export interface CheckedFile {
   readonly verdict: Verdict;
@@ -34,30 +35,26 @@ export interface CheckedFile {
   readonly elapsedMs: number;
 }
 
-/** `JSON.parse` needs about 50 bytes for each bracket, so only a line's strings may be long. */
-function requireFlatLine(text: string, number: number): void {
-  if (text.length <= MAX_STRUCTURE_LENGTH) return;
-  const structure = text.replace(/\\./g, '').replace(/"[^"]*("|$)/g, '"');
-  if (structure.length <= MAX_STRUCTURE_LENGTH) return;
-  throw new HistoryError(number, `more than ${MAX_STRUCTURE_LENGTH} characters outside strings`);
-}
-
 /** Adds the operations of a history to the checker. Throws `HistoryError` for a malformed line. */
-async function readHistory(lines: AsyncIterable<Line>, checker: HistoryChecker) {
+async function readHistory(path: string, checker: HistoryChecker, limit: typeof FILE_LIMIT) {
+  const lines = readLines(readChunks(path, limit), path, LINE_LIMIT, true);
   // `open`: a begin marker awaits its end marker. `truncated`: an end marker was missing.
   let recording: 'none' | 'open' | 'truncated' = 'none';
   // Invalid JSON is tolerated only on the last line, where the recorder may have died mid-write.
   let tornLineError: HistoryError | null = null;
   const counts = { operations: 0, faults: 0 };
   for await (const { text, number } of lines) {
+    if (number > limit.maxLines) throw overLimit(path, `${limit.maxLines} lines`, limit);
     if (text.trim() === '') continue;
     if (tornLineError !== null) throw tornLineError;
-    requireFlatLine(text, number);
+    const { isClosed } = checkJsonLimits(text, `${path}, line ${number}`, LINE_LIMIT);
     let parsed: HistoryLine;
     try {
       parsed = parseHistoryLine(text, number);
     } catch (error) {
-      if (!(error instanceof HistoryError) || error.isJson || recording === 'none') throw error;
+      // A power loss can also leave a line of zeros.
+      const isTorn = recording !== 'none' && (!isClosed || text.includes('\0'));
+      if (!(error instanceof HistoryError && isTorn)) throw error;
       tornLineError = error;
       continue;
     }
@@ -84,13 +81,16 @@ function downgradeViolations(verdict: Verdict): Verdict {
 
 /**
  * Streams a history file into the linearizability checker, with a time budget per key.
- * Rejects with `USAGE` if it is missing, malformed or empty.
+ * Rejects with `USAGE` if it is missing, malformed or empty, or with `LIMIT`.
  */
-export async function checkHistoryFile(path: string, budgetMs?: number): Promise<CheckedFile> {
+export async function checkHistoryFile(
+  path: string,
+  budgetMs?: number,
+  limit = FILE_LIMIT,
+): Promise<CheckedFile> {
   const startedAt = performance.now();
   const checker = new HistoryChecker();
-  const lines = readLines(readChunks(path), path, LINE_LIMIT);
-  const { operations, faults, cutOff } = await readHistory(lines, checker).catch((error) => {
+  const { operations, faults, cutOff } = await readHistory(path, checker, limit).catch((error) => {
     if (!(error instanceof HistoryError)) throw error;
     throw new RkvError('USAGE', `${path} is not a valid history: ${error.message}`, {
       hint: FORMAT_HINT,

@@ -4,7 +4,14 @@
  */
 import type { CST, LineCounter, Node as YamlAst } from 'yaml';
 import { RkvError } from '../common/errors.js';
-import { type Input, inputName, readText, type SizeLimit } from '../common/user-file.js';
+import {
+  type Input,
+  inputName,
+  MAX_DEPTH,
+  overLimit,
+  readText,
+  type SizeLimit,
+} from '../common/user-file.js';
 import { didYouMean } from './suggest.js';
 
 type YamlLibrary = typeof import('yaml');
@@ -19,9 +26,10 @@ const CONFIG_LIMITS: YamlLimits = {
   maxBytes: 1024 * 1024,
   maxTokens: 100_000,
 };
-const MAX_DEPTH = 32;
 /** The types of YAML's core schema. Other tools give other tags a meaning, as in `!env DATA`. */
 const CORE_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|map|seq)$/;
+/** A shorter string may have a tag, as in `!!int "7"`, which the library must see it for. */
+const MIN_TAKEN_LENGTH = 64;
 const MERGE_KEY = '<<';
 /** The library takes a line that is no entry for the start of a long key, and says that instead. */
 const NOT_AN_ENTRY = "expected 'name: value' with a plain space after the colon, or a # comment";
@@ -67,9 +75,6 @@ export async function readYamlTree(input: Input, limits: YamlLimits): Promise<Ya
   const root = parseWithinLimits(yaml, text, name, limits, lines);
   return toTree(yaml, root, name, limits, lines);
 }
-
-const overLimit = (name: string, limit: string, { of }: YamlLimits): RkvError =>
-  new RkvError('LIMIT', `${name} exceeds the limit of ${limit} for ${of}`);
 
 /**
  * Runs the stages of the library's `parseDocument`, but stops at a limit or at the first error.
@@ -117,11 +122,39 @@ function parseWithinLimits(
       fail(offset, code === 'MULTILINE_IMPLICIT_KEY' ? NOT_AN_ENTRY : reason);
     },
   });
-  const [document, second] = composer.compose(tokens(), true, text.length);
+  const parsed = [...tokens()];
+  const strings = takeJsonStrings(yaml, parsed);
+  const [document, second] = composer.compose(parsed, true, text.length);
   const error = document?.errors[0];
   if (error !== undefined) fail(error.pos[0], error.message);
   if (second !== undefined) fail(second.range[0], 'expected only one YAML document');
+  yaml.visit(document ?? null, {
+    Scalar(_, scalar) {
+      const value = strings.get(scalar.range?.[0]);
+      if (value !== undefined) Object.assign(scalar, { value, source: value });
+    },
+  });
   return document?.contents ?? null;
+}
+
+/**
+ * The library builds a double-quoted string one character at a time, which holds 32 bytes for each.
+ * So this empties the values that `JSON.parse` can read, and returns their texts by offset.
+ */
+function takeJsonStrings(yaml: YamlLibrary, tokens: readonly CST.Token[]) {
+  const strings = new Map<number | undefined, string>();
+  for (const token of tokens.filter((each) => each.type === 'document')) {
+    yaml.CST.visit(token, ({ value }) => {
+      if (value?.type !== 'double-quoted-scalar' || value.source.length < MIN_TAKEN_LENGTH) return;
+      try {
+        strings.set(value.offset, JSON.parse(value.source));
+        value.source = '""';
+      } catch {
+        // It has several lines, or an escape that only YAML knows.
+      }
+    });
+  }
+  return strings;
 }
 
 /** An alias counts against the limits like a copy of its anchor, or a small file could be huge. */

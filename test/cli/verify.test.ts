@@ -105,6 +105,33 @@ describe('rkv verify', () => {
     expect(tornInMiddle).toMatchObject({ code: 2, stdout: '' });
   });
 
+  it('reads a recording that is cut at any byte of its last line', async () => {
+    const last = Buffer.from(formatHistoryLine(op('set é', 8, 9, { applied: true })));
+    const path = await file('cut.jsonl', [RECORDING_BEGIN, ...STALE.slice(0, 3)]);
+    const whole = await readFile(path);
+    for (let length = 1; length < last.length; length++) {
+      await writeFile(path, Buffer.concat([whole, last.subarray(0, length)]));
+      expect(await checkHistoryFile(path)).toMatchObject({
+        cutOff: true,
+        verdict: { operations: 3 },
+      });
+    }
+    await writeFile(path, Buffer.concat([whole, Buffer.of(0xc3), Buffer.from('"}')]));
+    await expect(checkHistoryFile(path)).rejects.toThrow('line 5 is not UTF-8 text');
+  });
+
+  it('does not take a malformed last line for a cut one', async () => {
+    const path = await file('comma.jsonl', [RECORDING_BEGIN, ...STALE, '{"recording":"end",}']);
+    await expect(checkHistoryFile(path)).rejects.toThrow('line 6: invalid JSON');
+  });
+
+  it('refuses a history with too many lines', async () => {
+    const limit = { of: 'a history', maxBytes: 4096, maxLines: 3 };
+    await expect(
+      checkHistoryFile(await file('long.jsonl', STALE), undefined, limit),
+    ).rejects.toThrow('exceeds the limit of 3 lines for a history');
+  });
+
   it.each([
     ['a missing file', null, 'ENOENT'],
     [

@@ -4,7 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
-import { decodeText, type Line, readLines, readText } from '../../src/common/user-file.js';
+import {
+  checkJsonLimits,
+  decodeText,
+  type Line,
+  readLines,
+  readText,
+} from '../../src/common/user-file.js';
+import { readYaml } from '../../src/config/yaml.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'rkv-user-file-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -98,4 +105,29 @@ describe('readLines', () => {
       'input, line 2 exceeds the limit of 100 bytes',
     );
   });
+});
+
+it('counts the values of JSON, but no punctuation in its strings', () => {
+  const limit = { ...LIMIT, maxValues: 4 };
+  fc.assert(
+    fc.property(fc.string({ unit: fc.constantFrom(...'[{,"\\a'), size: 'medium' }), (text) => {
+      checkJsonLimits(JSON.stringify({ [text]: [text, text, text] }), 'x', limit);
+      expect(() => checkJsonLimits(JSON.stringify([text, [text], {}]), 'x', limit)).toThrow(
+        'x exceeds the limit of 4 values for a test',
+      );
+    }),
+  );
+});
+
+it('reads a long double-quoted YAML string like a short one', async () => {
+  const padding = 'x'.repeat(100);
+  await fc.assert(
+    fc.asyncProperty(fc.string({ unit: 'binary' }), async (text) => {
+      const json = JSON.stringify(text).slice(1, -1);
+      const lines = [`a: "${json}"`, `b: &b "${padding}${json}"`, 'c: *b', `d: "${padding}\\x41"`];
+      const values = [...(await readYaml(write(lines.join('\n')))).values()];
+      const long = padding + text;
+      expect(values.map(({ value }) => value)).toEqual([text, long, long, `${padding}A`]);
+    }),
+  );
 });

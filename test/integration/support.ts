@@ -113,6 +113,12 @@ export interface LocalNode {
   readonly log: string;
 }
 
+function commandLine(args: readonly string[], options: RunOptions): [string, string[]] {
+  const words = [process.execPath, options.program ?? RUN, ...args];
+  const [command = '', ...rest] = [...(options.wrapper ?? []), ...words];
+  return [command, rest];
+}
+
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
@@ -264,7 +270,7 @@ export class Sandbox {
 
   /** Runs `rkv …` to completion. */
   async rkv(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
-    const child = spawn(process.execPath, [options.program ?? RUN, ...args], {
+    const child = spawn(...commandLine(args, options), {
       cwd: this.#root,
       env: this.#environment(args, options.env),
       stdio: ['pipe', 'pipe', 'pipe'],
@@ -285,9 +291,7 @@ export class Sandbox {
 
   /** Starts `rkv …` and leaves it running (`serve`, a foreground `cluster up`). */
   start(args: readonly string[], options: RunOptions = {}): ChildProcess {
-    const words = [process.execPath, options.program ?? RUN, ...args];
-    const [command = '', ...rest] = [...(options.wrapper ?? []), ...words];
-    const child = spawn(command, rest, {
+    const child = spawn(...commandLine(args, options), {
       cwd: this.#root,
       env: this.#environment(args, options.env),
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],

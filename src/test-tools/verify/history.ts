@@ -89,12 +89,10 @@ const SET_OPTIONS: ReadonlySet<string> = new Set(['NX', 'XX', 'GET']);
 export class HistoryError extends Error {
   override readonly name = 'HistoryError';
   readonly line: number;
-  readonly isJson: boolean;
 
-  constructor(line: number, problem: string, isJson = true) {
+  constructor(line: number, problem: string) {
     super(`line ${line}: ${problem}`);
     this.line = line;
-    this.isJson = isJson;
   }
 }
 
@@ -117,7 +115,7 @@ const VALUE_RULE: Rule = ['a byte string or null', (value) => value === null || 
 const OP_RULES: Record<keyof HistoryOp, Rule> = {
   client: INTEGER_RULE,
   op: [`one of ${[...OPERATIONS.keys()].join(', ')}`, (op) => OPERATIONS.has(op as string)],
-  key: ['a byte string', isBytes],
+  key: ['a byte string, with characters up to U+00FF', isBytes],
   args: ['an array of byte strings', (args) => Array.isArray(args) && args.every(isBytes)],
   call: TIME_RULE,
   return: TIME_RULE,
@@ -198,8 +196,8 @@ export function parseHistoryLine(text: string, lineNumber: number): HistoryLine 
   let fields: unknown;
   try {
     fields = JSON.parse(text);
-  } catch {
-    throw new HistoryError(lineNumber, 'invalid JSON', false);
+  } catch (error) {
+    throw new HistoryError(lineNumber, `invalid JSON: ${(error as Error).message}`);
   }
   if (!isRecord(fields)) throw new HistoryError(lineNumber, 'not a JSON object');
   if (typeof fields.fault === 'string' && fields.op === undefined) return { fault: fields.fault };

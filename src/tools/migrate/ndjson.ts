@@ -7,7 +7,7 @@ import type { TSchema } from '@sinclair/typebox';
 import { type TypeCheck, TypeCompiler } from '@sinclair/typebox/compiler';
 import { asBuffer, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import { readLines } from '../../common/user-file.js';
+import { checkJsonLimits, readLines } from '../../common/user-file.js';
 import {
   CONTROL_SCHEMAS,
   type ControlLine,
@@ -24,9 +24,7 @@ import {
 } from './records.js';
 
 /** Fits the largest value even if JSON escapes every byte. */
-const LINE_LIMIT = { of: 'a line', maxBytes: 64 * 1024 * 1024 };
-/** A valid line has at most 5 levels. `JSON.parse` would spend gigabytes on a line of brackets. */
-const MAX_DEPTH = 32;
+const LINE_LIMIT = { of: 'a line', maxBytes: 64 * 1024 * 1024, maxValues: 4_000_000 };
 const OUTPUT_CHUNK_LENGTH = 64 * 1024;
 
 const HEADER = JSON.stringify({ rkv: 'begin' } satisfies ControlLine);
@@ -43,33 +41,19 @@ const CONTROL_CHECKERS = compile(CONTROL_SCHEMAS);
 const invalid = (reason: string, hint?: string): RkvError =>
   new RkvError('USAGE', reason, hint === undefined ? {} : { hint });
 
-function checkDepth(text: string): void {
-  let depth = 0;
-  let isInString = false;
-  for (let i = 0; i < text.length; i++) {
-    const character = text[i];
-    if (character === '"') isInString = !isInString;
-    else if (isInString) i += Number(character === '\\');
-    else if (character === ']' || character === '}') depth--;
-    else if ((character === '[' || character === '{') && ++depth > MAX_DEPTH)
-      throw new RkvError('LIMIT', `the JSON exceeds the limit of ${MAX_DEPTH} levels of nesting`);
-  }
-}
-
 const ONE_PER_LINE = "put each object on one line, as jq -c does, or jq -c '.[]' for an array";
 
 function parseObject(text: string): Record<string, unknown> {
   if (text === '{' || text.startsWith('['))
     throw invalid('expected one JSON object per line', ONE_PER_LINE);
-  checkDepth(text);
+  const { isClosed } = checkJsonLimits(text, 'the JSON', LINE_LIMIT);
   let json: unknown;
   try {
     json = JSON.parse(text);
   } catch (error) {
-    const isUnfinished = text.startsWith('{') && !text.endsWith('}');
     throw invalid(
       `invalid JSON: ${(error as Error).message}`,
-      isUnfinished ? 'is the file cut off at this line?' : undefined,
+      isClosed ? undefined : 'is the file cut off at this line?',
     );
   }
   if (typeof json !== 'object' || json === null) throw invalid('expected one JSON object per line');

@@ -12,9 +12,7 @@ import {
   NO_USERS,
 } from '../../cluster/metadata/cluster-metadata.js';
 import { must } from '../../common/assert.js';
-import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
-import { readText } from '../../common/user-file.js';
 import { LockTable } from '../../kv/participant/lock-table.js';
 import { CATALOG_KEY } from '../../kv/search/catalog.js';
 import { contains } from '../../shard/descriptor.js';
@@ -25,7 +23,7 @@ import { type DroppedWrite, findInDoubt, type InDoubtTransaction } from './in-do
 import { Replay, type ReplayFailure } from './replay.js';
 import { type LockDir, type Survivor, withSurvivors } from './survivor.js';
 
-const FORMAT = 4;
+export const PLAN_FORMAT = 4;
 /** IDs, terms and epochs to skip, in case the lost nodes used them without any survivor knowing. */
 const ID_GAP = 1_000;
 
@@ -195,7 +193,7 @@ export function buildPlan(
   };
   const plannedShards = shards.map(planShard);
   const plan = {
-    format: FORMAT,
+    format: PLAN_FORMAT,
     createdAt,
     cluster: { id: dataDir.identity.clusterId, name: metadata.clusterName },
     survivors: survivors.map(({ node, dir, dataDir }) => ({
@@ -367,30 +365,4 @@ function describe(
     asOf: clusterTime === 0 ? null : new Date(clusterTime).toISOString(),
     ...state.counts(undefined, range),
   };
-}
-
-export const writePlan = (file: string, plan: RecoveryPlan): Promise<void> =>
-  replaceFile(resolve(file), `${JSON.stringify(plan, null, 2)}\n`);
-
-/** A plan lists every key of an unfinished transaction, and must never be too large to apply. */
-const PLAN_LIMIT = { of: 'a recovery plan', maxBytes: 256 * 1024 * 1024 };
-
-/** @throws {RkvError} `LIMIT`, or `USAGE` if the file is unreadable or is not a plan in the current format. */
-export async function readPlan(file: string): Promise<RecoveryPlan> {
-  const text = await readText(file, PLAN_LIMIT);
-  try {
-    const plan = JSON.parse(text) as RecoveryPlan;
-    if (
-      plan.format === FORMAT &&
-      plan.next.replica > 0 &&
-      [plan.survivors, plan.lost, plan.shards, plan.failures].every(Array.isArray)
-    ) {
-      return plan;
-    }
-  } catch {
-    // Invalid JSON is reported below, like an unknown format.
-  }
-  throw new RkvError('USAGE', `${file} is not a recovery plan for this version of rkv`, {
-    hint: 'rkv recover plan',
-  });
 }

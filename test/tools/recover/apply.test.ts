@@ -1,6 +1,6 @@
 /** Plans and applies recovery on data directories built offline. */
 
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
@@ -21,6 +21,7 @@ import { groupId, logIndex, META_GROUP, nodeId, revision } from '../../../src/sh
 import { keyBucket } from '../../../src/shard/slot.js';
 import { applyPlan } from '../../../src/tools/recover/apply.js';
 import { planRecovery } from '../../../src/tools/recover/plan.js';
+import { readPlan, writePlan } from '../../../src/tools/recover/plan-file.js';
 import { Replay } from '../../../src/tools/recover/replay.js';
 import { type Survivor, withSurvivors } from '../../../src/tools/recover/survivor.js';
 
@@ -111,6 +112,25 @@ it('ignores the listeners that a container image sets in the environment', async
   const plan = await planRecovery([nodeDir(1)]);
   await applyPlan(plan);
   expect(plan.lost.map(({ node }) => node)).toEqual([2, 3]);
+});
+
+it('reads a plan as an editor saves it, and names what an edit has broken', async () => {
+  await bootstrap([1], 3);
+  const plan = await planRecovery([nodeDir(1)]);
+  const file = join(root, 'plan.json');
+  await writePlan(file, plan);
+  expect(await readPlan(file)).toEqual(plan);
+  const json = JSON.stringify(plan, null, 1);
+  const read = (text: string) => writeFile(file, text).then(() => readPlan(file));
+  expect(await read(`\ufeff${json.replaceAll('\n', '\r\n')}`)).toEqual(plan);
+  for (const [text, cause] of [
+    ['', 'it is empty'],
+    [`${json},`, 'JSON'],
+    [json.replace('"fate": "', '"fate": " '), 'meta/fate has an invalid value'],
+    [json.replace(/"term": (\d+)/, '"term": "$1"'), 'next/term has an invalid value'],
+    [json.replace('"diskId"', '"disk"'), 'survivors/0/diskId is missing'],
+  ] as const)
+    await expect(read(text)).rejects.toThrow(cause);
 });
 
 it('is idempotent, and rejects a plan if a node has restarted or the data has changed', async () => {
