@@ -5,7 +5,7 @@ import { ROOT } from './lib/paths.js';
 
 /** These start real nodes, which run from dist/. */
 const NEED_BUILD = ['fixtures', 'archive-fixture', 'screenshot'];
-const GENERATORS = ['docs', 'manifest', 'proto', ...NEED_BUILD];
+const GENERATORS = ['docs', 'manifest', 'proto', 'unicode', ...NEED_BUILD];
 
 const name = takeSubcommand(`npm run gen ${GENERATORS.join('|')}`, GENERATORS);
 if (NEED_BUILD.includes(name))

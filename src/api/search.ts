@@ -7,13 +7,15 @@ const MIB = 1024 * KIB;
 export const MAX_INDEXES = 64;
 export const MAX_CATALOG_BYTES = 128 * KIB;
 
-/** A document whose terms and values exceed this in one index is counted as a failure instead. */
-export const MAX_ROW_BYTES = 1 * MIB;
+/** A document whose values for the fields of one index exceed this is counted as a failure instead. */
+export const MAX_INDEXED_BYTES = 16 * MIB;
 /** A term is part of a store key. The analyzer shortens longer ones. */
 export const MAX_TERM_BYTES = 256;
 
-/** The largest `offset + count` of LIMIT, and the largest `k` of KNN. */
-export const MAX_SEARCH_RESULTS = 10_000;
+/** The largest `offset + count` of LIMIT. */
+export const MAX_SEARCH_RESULTS = 1_000_000;
+/** The largest `k` of KNN. */
+export const MAX_NEIGHBORS = 10_000;
 /** How far TIMEOUT can raise the node's default. A running query keeps a view of the store open. */
 export const MAX_SEARCH_TIMEOUT_MS = 60_000;
 /** What one query may hold in one shard: candidates, the best matches, and their documents. */

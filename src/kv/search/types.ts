@@ -69,7 +69,7 @@ export interface Schema {
   readonly on: 'HASH' | 'JSON';
   /** As given, or the empty prefix if none was. */
   readonly prefixes: readonly ByteKey[];
-  /** Lowercase. Null stands for the default list. */
+  /** As given, but with ASCII in lowercase. Null stands for the default list. */
   readonly stopWords: readonly ByteKey[] | null;
   /** SCORE: multiplies every document's score. */
   readonly defaultScore: number;
@@ -77,7 +77,7 @@ export interface Schema {
   readonly fields: readonly Field[];
 }
 
-/** A word or a tag in a query, without escapes and in its original case. */
+/** A word or a tag in a query, without escapes, and in the normal form of the stored ones. */
 export type Pattern =
   /** `word`, `word*`, `*word` and `*word*`. */
   | { readonly kind: 'exact' | 'prefix' | 'suffix' | 'infix'; readonly text: ByteKey }
@@ -86,7 +86,7 @@ export type Pattern =
   /** `%word%`, with the largest Levenshtein distance. */
   | { readonly kind: 'fuzzy'; readonly text: ByteKey; readonly distance: number };
 
-/** A query whose fields and parameters have been resolved. It still has its stop words. */
+/** A query whose fields and parameters have been resolved. It has no stop words, and no NOINDEX fields. */
 export type Query =
   | { readonly kind: 'all' }
   /** An `or` without children matches nothing. */
@@ -101,6 +101,9 @@ export type Query =
       readonly field: NumericField;
       readonly min: number;
       readonly max: number;
+      /** These decide if a value equals `min` or `max`. See `ExactNumber`. */
+      readonly minRemainder: number;
+      readonly maxRemainder: number;
       readonly excludesMin: boolean;
       readonly excludesMax: boolean;
     }
@@ -118,8 +121,12 @@ export type Query =
       readonly pattern: Pattern;
       readonly isVerbatim: boolean;
     }
-  /** The text between the quotes, still with its escapes. The tokenizer splits it like a document's. */
-  | { readonly kind: 'phrase'; readonly fields: readonly TextField[]; readonly text: ByteKey }
+  /** At least two words, which must be adjacent in one value of one field. They are not stemmed. */
+  | {
+      readonly kind: 'phrase';
+      readonly fields: readonly TextField[];
+      readonly words: readonly ByteKey[];
+    }
   | ({ readonly kind: 'vector-range'; readonly radius: number } & VectorQuery);
 
 export interface VectorQuery {

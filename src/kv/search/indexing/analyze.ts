@@ -1,277 +1,203 @@
 /**
- * Turns a document into its terms (`terms.ts`) and the data of its row (`row.ts`). Every replica runs
- * this for every write, and the results are stored, so it must be fast and deterministic.
+ * Turns a document into its terms (`terms.ts`) and column values (`columns.ts`). Every replica runs this
+ * for every write, and the results are stored, so it must be fast and deterministic.
  */
 
-import { MAX_ROW_BYTES } from '../../../api/search.js';
-import { ByteWriter } from '../../../common/byte-codec.js';
 import type { ByteKey } from '../../../common/bytes.js';
 import type { Steps } from '../../../common/steps.js';
-import type { Analysis, AnalysisFailure } from '../../../storage/store/index/types.js';
-import { foldCase, foldCaseInSteps } from '../language/case-fold.js';
+import type {
+  Analysis,
+  AnalysisResult,
+  ColumnValues,
+} from '../../../storage/store/index/run/types.js';
+import type { ExactNumber } from '../language/numbers.js';
+import { splitTags, tagFormOf } from '../language/tags.js';
+import { CHUNK_BYTES, normalizedChunks } from '../language/unicode.js';
 import {
-  forEachWord,
+  MAX_STEMMED_BYTES,
   MIN_STEMMED_BYTES,
   STEM_UNITS,
+  type StopWords,
   stemOf,
   stopWordsOf,
+  type WordSink,
+  WordSplitter,
 } from '../language/words.js';
-import type { DocumentContent, Field, Schema, TagField, TextField } from '../types.js';
-import { ITEM_UNITS, sortInSteps, Work } from '../work.js';
-import {
-  type FieldValue,
-  hashValue,
-  jsonValues,
-  ROW_TOO_LARGE,
-  Unindexable,
-} from './field-values.js';
-import { FIRST_WORD_CODE, SORT_KEY_IS_FIRST_TAG, VALUE_SEPARATOR_CODE } from './row.js';
-import { isLongWord, numberTerm, stemTerm, tagTerm, wordTerm } from './terms.js';
+import type {
+  DocumentContent,
+  Field,
+  NumericField,
+  Schema,
+  TagField,
+  TextField,
+} from '../types.js';
+import { ITEM_UNITS, Work } from '../work.js';
+import { cutSortKey, remainderColumn, valueColumn } from './columns.js';
+import { type FieldValue, fieldValues, Unindexable } from './field-values.js';
+import { TermTable } from './term-table.js';
+import { TERM_KINDS } from './terms.js';
 
-/** SORTBY works on every field, but compares only this much of a string unless it is SORTABLE. */
-const MAX_IMPLICIT_SORT_KEY_BYTES = 256;
-/** What a term counts against `MAX_ROW_BYTES` beyond its length. It bounds the postings of one document. */
-const TERM_OVERHEAD_BYTES = 8;
-/** A string up to this length is lowercased without yielding. */
-const SHORT_STRING_BYTES = 4096;
+/** The cost of normalizing, splitting and hashing one byte of text. */
+const BYTE_UNITS = 8;
 
-/** Buffers for the next analysis. One that starts while another is suspended allocates its own. */
-let spareWriters: readonly [ByteWriter, ByteWriter] | null = null;
+/** The table for the next analysis. One that starts while another is suspended allocates its own. */
+let spareTable: TermTable | null = null;
 
 /**
- * Returns a failure, and does not throw, if a value does not fit its field or the row is too large.
+ * Returns a failure, and does not throw, if a value does not fit its field or exceeds a limit.
  *
  * @param content - A hash needs only the schema's fields.
+ * @param wanted - Limits the terms, the columns and the length to these fields. The other fields are
+ *   still checked, so the same documents fail.
  */
 export function* analyze(
   schema: Schema,
+  _key: ByteKey,
   content: DocumentContent,
-): Steps<Analysis | AnalysisFailure> {
-  const writers = spareWriters ?? [new ByteWriter(), new ByteWriter()];
-  spareWriters = null;
+  wanted: ReadonlySet<Field> | null = null,
+): Steps<AnalysisResult> {
+  const table = spareTable ?? new TermTable();
+  spareTable = null;
   try {
     const work = new Work();
-    const row = new RowBuilder(schema, work, writers[0], writers[1]);
-    if (content.kind === 'json') {
-      const values = yield* jsonValues(schema, content.text, work);
-      for (const field of schema.fields) {
-        const found = values[field.ordinal];
-        if (found !== undefined) yield* row.addField(field, found);
-      }
-    } else {
-      for (const field of schema.fields) {
-        const bytes = content.fields.get(field.identifier);
-        if (bytes === undefined) continue;
-        yield* row.addField(field, [hashValue(field, bytes)]);
-        if (work.add(ITEM_UNITS + bytes.length)) yield;
-      }
+    const values = yield* fieldValues(schema, content, work);
+    const builder = new AnalysisBuilder(schema, table, work);
+    for (const field of schema.fields) {
+      const found = values[field.ordinal];
+      if (found !== undefined && (wanted?.has(field) ?? true))
+        yield* builder.addField(field, found);
     }
-    return row.finish();
+    return yield* builder.finish();
   } catch (error) {
     if (error instanceof Unindexable) return { failure: error.reason };
     throw error;
   } finally {
-    for (const writer of writers) writer.reset();
-    spareWriters = writers;
+    if (table.recycle()) spareTable = table;
   }
 }
 
-/** Receives the fields in the order of their ordinals, which keeps the terms sorted. */
-class RowBuilder {
-  readonly #schema: Schema;
+class AnalysisBuilder implements WordSink {
+  readonly #table: TermTable;
   readonly #work: Work;
-  readonly #data: ByteWriter;
-  /** The current field's section, whose length must be known before it is added to `#data`. */
-  readonly #section: ByteWriter;
-  readonly #terms: ByteKey[] = [];
-  #termBytes = 0;
-  #wordCount = 0;
+  readonly #stopWords: StopWords;
+  readonly #splitter = new WordSplitter(this);
+  readonly #columns: ColumnValues[] = [];
+  /** Of the field whose text is being split. */
+  #ordinal = 0;
 
-  constructor(schema: Schema, work: Work, data: ByteWriter, section: ByteWriter) {
-    this.#schema = schema;
+  constructor(schema: Schema, table: TermTable, work: Work) {
+    this.#table = table;
     this.#work = work;
-    this.#data = data;
-    this.#section = section;
+    this.#stopWords = stopWordsOf(schema);
   }
 
   *addField(field: Field, values: readonly FieldValue[]): Steps {
-    this.#section.reset();
-    if (values.length > 0) {
-      if (field.type === 'TAG') yield* this.#addTags(field, values as ByteKey[]);
-      else if (field.type === 'TEXT') yield* this.#addText(field, values as ByteKey[]);
-      else if (field.type === 'VECTOR') yield* this.#addVectors(values as Uint8Array[]);
-      else yield* this.#addNumbers(field, values as number[]);
+    if (field.indexesMissing) yield* this.#addTerm(field, TERM_KINDS.present, '', 1);
+    if (values.length === 0) return;
+    const column = valueColumn(field);
+    switch (field.type) {
+      case 'NUMERIC':
+        return this.#addNumbers(field, values as ExactNumber[]);
+      case 'GEO':
+        this.#columns.push({ column, kind: 'numbers', values: values as number[] });
+        return;
+      case 'VECTOR':
+        this.#columns.push({ column, kind: 'blob', bytes: Buffer.concat(values as Uint8Array[]) });
+        return;
+      case 'TAG':
+        this.#columns.push({ column, kind: 'strings', values: values as ByteKey[] });
+        if (!field.isUnindexed) yield* this.#addTags(field, values as ByteKey[]);
+        return;
+      case 'TEXT': {
+        const sortKey = cutSortKey(field, values[0] as ByteKey);
+        this.#columns.push({ column, kind: 'strings', values: [sortKey] });
+        if (!field.isUnindexed) yield* this.#addText(field, values as ByteKey[]);
+      }
     }
-    this.#checkSize(0);
-    this.#data.byte(field.ordinal);
-    this.#data.bytesFrom(this.#section);
   }
 
-  finish(): Analysis {
-    return { terms: this.#terms, data: this.#data.finish(), length: this.#wordCount };
+  *finish(): Steps<Analysis> {
+    const { termBytes, termEnds, frequencies, positions, positionEnds } =
+      yield* this.#table.finish();
+    const length = this.#table.wordCount;
+    const columns = this.#columns;
+    return { termBytes, termEnds, frequencies, positions, positionEnds, columns, length };
   }
 
-  *#addVectors(vectors: readonly Uint8Array[]): Steps {
-    for (const vector of vectors) {
-      this.#checkSize(vector.length);
-      const offset = this.#section.advance(vector.length);
-      this.#section.buffer.set(vector, offset);
-      if (this.#work.add(ITEM_UNITS)) yield;
-    }
+  append(text: ByteKey, start: number, end: number): void {
+    this.#table.append(text, start, end);
   }
 
-  *#addNumbers(field: Field, numbers: readonly number[]): Steps {
-    const terms: ByteKey[] = [];
-    for (const number of numbers) {
-      this.#section.double(number);
-      if (!field.isUnindexed) terms.push(numberTerm(field, number));
-      if (this.#work.add(ITEM_UNITS)) yield;
-    }
-    if (terms.length === 1) this.#addTerm(terms[0]!);
-    else yield* this.#addTerms(terms);
+  endWord(): void {
+    const table = this.#table;
+    const word = table.textOf(table.size, this.#stopWords.maxBytes);
+    if (word === null || !this.#stopWords.has(word)) table.addWord();
+    table.begin(this.#ordinal, TERM_KINDS.word);
+  }
+
+  #addNumbers(field: NumericField, numbers: readonly ExactNumber[]): void {
+    const values = numbers.map(({ value }) => value);
+    this.#columns.push({ column: valueColumn(field), kind: 'numbers', values });
+    if (numbers.every(({ remainder }) => remainder === 0)) return;
+    const remainders = numbers.map(({ remainder }) => remainder);
+    this.#columns.push({ column: remainderColumn(field), kind: 'numbers', values: remainders });
   }
 
   *#addTags(field: TagField, values: readonly ByteKey[]): Steps {
-    const tags = new Set<ByteKey>();
-    let tagBytes = 0;
-    for (const value of field.isUnindexed ? [] : values) {
-      for (let start = 0, end = 0; start <= value.length; start = end + 1) {
-        end = field.separator === null ? -1 : value.indexOf(field.separator, start);
-        if (end === -1) end = value.length;
-        let tag = field.separator === null ? value : trimmed(value, start, end);
-        if (!field.isCaseSensitive)
-          tag = tag.length <= SHORT_STRING_BYTES ? foldCase(tag) : yield* foldCaseInSteps(tag);
-        if ((tag !== '' || field.indexesEmpty) && !tags.has(tag)) {
-          tags.add(tag);
-          tagBytes += tag.length + TERM_OVERHEAD_BYTES;
-          this.#checkSize(tagBytes);
+    const table = this.#table;
+    for (const value of values) {
+      for (const tag of splitTags(field, value)) {
+        if (this.#work.add(2 * ITEM_UNITS)) yield;
+        if (tag === '' && !field.indexesEmpty) continue;
+        yield* table.reserve(1, 0);
+        table.begin(field.ordinal, TERM_KINDS.tag);
+        for (const chunk of normalizedChunks(tag, tagFormOf(field))) {
+          yield* table.reserve(1, chunk.length);
+          table.append(chunk, 0, chunk.length);
+          if (this.#work.add(BYTE_UNITS * chunk.length)) yield;
         }
-        if (this.#work.add(2 * ITEM_UNITS + 4 * (end - start))) yield;
+        table.add(1);
       }
     }
-
-    let sortKey = cutSortKey(field, values[0]!);
-    if (sortsInLowercase(field) && !field.isCaseSensitive)
-      sortKey = yield* foldCaseInSteps(sortKey);
-    if (sortKey === tags.values().next().value) this.#section.varint(SORT_KEY_IS_FIRST_TAG);
-    else this.#writeSortKey(sortKey);
-    const terms: ByteKey[] = [];
-    for (const tag of tags) {
-      this.#section.text(tag);
-      terms.push(tagTerm(field, tag));
-      if (this.#work.add(ITEM_UNITS)) yield;
-    }
-    if (terms.length === 1) this.#addTerm(terms[0]!);
-    else yield* this.#addTerms(terms);
   }
 
   *#addText(field: TextField, values: readonly ByteKey[]): Steps {
-    const work = this.#work;
-    const section = this.#section;
-    const sortKey = cutSortKey(field, values[0]!);
-    this.#writeSortKey(sortsInLowercase(field) ? yield* foldCaseInSteps(sortKey) : sortKey);
-    const { vocabulary, sequence } = yield* this.#splitWords(
-      field,
-      field.isUnindexed ? [] : values,
-    );
-
-    const words: ByteKey[] = [];
-    const longWords: ByteKey[] = [];
-    for (const word of vocabulary.keys()) {
-      words.push(word);
-      if (isLongWord(word)) longWords.push(word);
-      if (work.add(ITEM_UNITS / 4)) yield;
-    }
-    section.varint(longWords.length);
-    for (const [index, word] of (yield* sortInSteps(longWords)).entries()) {
-      section.text(word);
-      vocabulary.get(word)!.code = FIRST_WORD_CODE + index;
-      if (work.add(ITEM_UNITS + word.length)) yield;
-    }
-
-    const codeOffset = FIRST_WORD_CODE + longWords.length - this.#terms.length;
-    const stems: ByteKey[] = [];
-    for (const word of yield* sortInSteps(words)) {
-      if (!isLongWord(word)) vocabulary.get(word)!.code = codeOffset + this.#terms.length;
-      this.#addTerm(wordTerm(field, word));
-      if (field.isStemmed && word.length >= MIN_STEMMED_BYTES) {
-        const stem = stemOf(word);
-        if (stem !== word) stems.push(stemTerm(field, stem));
+    const table = this.#table;
+    const firstWord = table.size;
+    this.#ordinal = field.ordinal;
+    for (let i = 0; i < values.length; i++) {
+      yield* table.reserve(2, 0);
+      table.startValue(i === 0);
+      table.begin(field.ordinal, TERM_KINDS.word);
+      if (values[i] === '' && field.indexesEmpty) this.endWord();
+      for (const chunk of normalizedChunks(values[i]!, 'words')) {
+        // The densest text is `a£a£`, with two words in three bytes.
+        yield* table.reserve(Math.ceil((2 * chunk.length) / 3) + 2, chunk.length);
+        this.#splitter.push(chunk);
+        if (this.#work.add(BYTE_UNITS * Math.min(values[i]!.length, CHUNK_BYTES))) yield;
       }
-      if (work.add(ITEM_UNITS + STEM_UNITS)) yield;
-    }
-    yield* this.#addTerms(stems);
-    for (const { code } of sequence) {
-      section.varint(code);
-      if (work.add(ITEM_UNITS / 8)) yield;
-    }
-  }
-
-  /** Returns the distinct words, and their occurrences in order. The caller assigns the codes. */
-  *#splitWords(field: TextField, values: readonly ByteKey[]) {
-    const stopWords = stopWordsOf(this.#schema);
-    const vocabulary = new Map<ByteKey, { code: number }>();
-    const sequence: { code: number }[] = [];
-    let vocabularyBytes = 0;
-    const addWord = (word: ByteKey): void => {
-      let entry = vocabulary.get(word);
-      if (entry === undefined) {
-        if (stopWords.has(word)) return;
-        entry = { code: 0 };
-        vocabulary.set(word, entry);
-        vocabularyBytes += word.length + TERM_OVERHEAD_BYTES;
-      }
-      sequence.push(entry);
-      this.#wordCount++;
-      this.#checkSize(vocabularyBytes + sequence.length);
-    };
-    for (const value of values) {
-      if (sequence.length > 0) sequence.push({ code: VALUE_SEPARATOR_CODE });
-      if (value === '' && field.indexesEmpty) addWord('');
-      yield* forEachWord(yield* foldCaseInSteps(value), this.#work, addWord);
-    }
-    return { vocabulary, sequence };
-  }
-
-  #writeSortKey(sortKey: ByteKey): void {
-    this.#section.varint(sortKey.length + 1);
-    this.#section.latin1(sortKey);
-  }
-
-  *#addTerms(terms: ByteKey[]): Steps {
-    for (const term of yield* sortInSteps(terms)) {
-      this.#addTerm(term);
+      this.#splitter.end();
       if (this.#work.add(2 * ITEM_UNITS)) yield;
     }
+    if (field.isStemmed) yield* this.#addStems(field, firstWord);
   }
 
-  /** The term must not be less than the previous one. */
-  #addTerm(term: ByteKey): void {
-    if (term === this.#terms.at(-1)) return;
-    this.#terms.push(term);
-    this.#termBytes += term.length + TERM_OVERHEAD_BYTES;
-    this.#checkSize(0);
+  /** Adds the stems of the terms from `firstWord` on. */
+  *#addStems(field: TextField, firstWord: number): Steps {
+    const table = this.#table;
+    for (let term = firstWord, end = table.size; term < end; term++) {
+      const word = table.textOf(term, MAX_STEMMED_BYTES);
+      const stem = word === null || word.length < MIN_STEMMED_BYTES ? word : stemOf(word);
+      if (stem !== word)
+        yield* this.#addTerm(field, TERM_KINDS.stem, stem!, table.frequencyOf(term));
+      if (this.#work.add(STEM_UNITS)) yield;
+    }
   }
 
-  /** @param comingBytes - What the current field is certain to add. */
-  #checkSize(comingBytes: number): void {
-    const bytes = this.#termBytes + this.#data.offset + this.#section.offset;
-    if (bytes + comingBytes > MAX_ROW_BYTES) throw ROW_TOO_LARGE;
+  *#addTerm({ ordinal }: Field, kind: number, text: ByteKey, frequency: number): Steps {
+    yield* this.#table.reserve(1, text.length);
+    this.#table.begin(ordinal, kind);
+    this.#table.append(text, 0, text.length);
+    this.#table.add(frequency);
   }
-}
-
-const sortsInLowercase = (field: Field): boolean => field.isSortable && !field.isUnnormalized;
-
-const cutSortKey = (field: Field, value: ByteKey): ByteKey =>
-  field.isSortable ? value : value.slice(0, MAX_IMPLICIT_SORT_KEY_BYTES);
-
-const isSpace = (byte: number): boolean => byte === 0x20 || (byte >= 0x09 && byte <= 0x0d);
-
-/** `String.trim` would also remove the byte 0xa0, which ends characters such as `à`. */
-function trimmed(text: ByteKey, from: number, to: number): ByteKey {
-  let start = from;
-  let end = to;
-  while (start < end && isSpace(text.charCodeAt(start))) start++;
-  while (start < end && isSpace(text.charCodeAt(end - 1))) end--;
-  return text.slice(start, end);
 }

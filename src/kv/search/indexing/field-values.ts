@@ -1,6 +1,6 @@
 /** Extracts the values of a schema's fields from a document, and checks their types as Redis does. */
 
-import { MAX_ROW_BYTES } from '../../../api/search.js';
+import { MAX_INDEXED_BYTES } from '../../../api/search.js';
 import {
   asBuffer,
   type ByteKey,
@@ -14,12 +14,16 @@ import { parseDouble } from '../../encodings/strtod.js';
 import { UNMETERED } from '../../json/node.js';
 import { parsePath } from '../../json/path.js';
 import { OPEN_ARRAY, OPEN_OBJECT, QUOTE } from '../../json/scan.js';
-import type { Field, Schema, VectorField } from '../types.js';
+import { type ExactNumber, remainderOf } from '../language/numbers.js';
+import type { DocumentContent, Field, Schema, VectorField } from '../types.js';
 import { ITEM_UNITS, type Work } from '../work.js';
-import { JsonScanner, type ScannedPath, type Span, unquote } from './json-values.js';
+import { JsonScanner, type ScannedPath, type Span, unquoteInSteps } from './json-values.js';
 
-/** A string for TAG and TEXT, a number for NUMERIC, a geohash for GEO, and floats for VECTOR. */
-export type FieldValue = ByteKey | number | Uint8Array;
+/** A string for TAG and TEXT, an `ExactNumber` for NUMERIC, a geohash for GEO, and floats for VECTOR. */
+export type FieldValue = ByteKey | ExactNumber | number | Uint8Array;
+
+/** Each field's values by ordinal, or undefined where the document lacks the field. */
+export type FieldValues = readonly (readonly FieldValue[] | undefined)[];
 
 /** Ends the analysis of a document. It is no `Error`, whose stack trace would cost more than the analysis. */
 export class Unindexable {
@@ -30,8 +34,8 @@ export class Unindexable {
   }
 }
 
-export const ROW_TOO_LARGE = new Unindexable(
-  `the indexed values exceed the limit of ${MAX_ROW_BYTES} bytes per document`,
+const TOO_LARGE = new Unindexable(
+  `the indexed values exceed the limit of ${MAX_INDEXED_BYTES} bytes per document`,
 );
 
 const EXPECTED = {
@@ -48,9 +52,29 @@ function mismatch(field: Field): Unindexable {
   return new Unindexable(`Invalid value for ${field.type} field '${name}': expected ${expected}`);
 }
 
-/** @throws {Unindexable} */
-export function hashValue(field: Field, bytes: Uint8Array): FieldValue {
-  if (bytes.length > MAX_ROW_BYTES) throw ROW_TOO_LARGE;
+/**
+ * @param content - A hash needs only the schema's fields.
+ * @throws {Unindexable} If a value does not fit its field, or all together exceed a limit.
+ */
+export function* fieldValues(
+  schema: Schema,
+  content: DocumentContent,
+  work: Work,
+): Steps<FieldValues> {
+  if (content.kind === 'json') return yield* jsonValues(schema, content.text, work);
+  const values: (FieldValue[] | undefined)[] = [];
+  let bytes = 0;
+  for (const field of schema.fields) {
+    const value = content.fields.get(field.identifier);
+    bytes += value?.length ?? 0;
+    if (bytes > MAX_INDEXED_BYTES) throw TOO_LARGE;
+    values.push(value && [hashValue(field, value)]);
+    if (work.add(ITEM_UNITS + (value?.length ?? 0))) yield;
+  }
+  return values;
+}
+
+function hashValue(field: Field, bytes: Uint8Array): FieldValue {
   switch (field.type) {
     case 'TAG':
     case 'TEXT':
@@ -60,7 +84,7 @@ export function hashValue(field: Field, bytes: Uint8Array): FieldValue {
     case 'NUMERIC': {
       const value = parseDouble(bytes);
       if (value === null) throw mismatch(field);
-      return value;
+      return { value, remainder: remainderOf(toByteKey(bytes), value) };
     }
     case 'VECTOR':
       if (bytes.length !== 4 * field.dimensions) throw mismatch(field);
@@ -111,31 +135,20 @@ export function pathsOf(schema: Schema): readonly FieldPath[] {
 const ELEMENTS: readonly ScannedPath[] = [
   { segments: [{ selector: { kind: 'wildcard' }, isRecursive: false }] },
 ];
-/** Bounds the memory of an analysis, even if the values are nulls or duplicates that take no room in the row. */
+/** Bounds the memory of an analysis, even if the values are nulls or duplicates. */
 const MAX_JSON_VALUES = 128 * 1024;
 const TOO_MANY_VALUES = new Unindexable(
   `the indexed fields exceed the limit of ${MAX_JSON_VALUES} values per document`,
 );
-/** Bounds the same when many fields select the same long strings. */
-const MAX_JSON_VALUE_BYTES = 8 * MAX_ROW_BYTES;
-/** No canonical number is longer, even with its comma. */
+/** No canonical number is longer, even with a comma and a few spaces. */
 const MAX_NUMBER_BYTES = 32;
 
 const LETTER_F = 0x66;
 const LETTER_N = 0x6e;
 const LETTER_T = 0x74;
 
-/**
- * Returns each field's values by ordinal, or undefined where its path matches nothing. A path may match
- * several values, or one array of them. Nulls are left out.
- *
- * @throws {Unindexable}
- */
-export function* jsonValues(
-  schema: Schema,
-  json: Uint8Array,
-  work: Work,
-): Steps<(FieldValue[] | undefined)[]> {
+/** A path may match several values, or one array of them. Nulls are left out. */
+function* jsonValues(schema: Schema, json: Uint8Array, work: Work): Steps<FieldValues> {
   const text = asBuffer(json);
   let count = 0;
   let bytes = 0;
@@ -163,8 +176,10 @@ export function* jsonValues(
     for (const span of spans) {
       const length = span.end - span.start;
       bytes += length;
-      if (length > MAX_ROW_BYTES || bytes > MAX_JSON_VALUE_BYTES) throw ROW_TOO_LARGE;
-      if (text[span.start] !== LETTER_N) values.push(jsonValue(field, text, span));
+      if (bytes > MAX_INDEXED_BYTES) throw TOO_LARGE;
+      if (text[span.start] === QUOTE)
+        values.push(stringValue(field, yield* unquoteInSteps(text, span)));
+      else if (text[span.start] !== LETTER_N) values.push(jsonValue(field, text, span));
       if (work.add(4 * (ITEM_UNITS + length))) yield;
     }
   }
@@ -175,32 +190,45 @@ export function* jsonValues(
 const isList = (field: Field, text: Buffer, { start }: Span): boolean =>
   text[start] === OPEN_ARRAY && (field.type !== 'VECTOR' || text[start + 1] === OPEN_ARRAY);
 
+function stringValue(field: Field, value: ByteKey): FieldValue {
+  if (field.type === 'NUMERIC') throw mismatch(field);
+  if (field.type === 'GEO') return parsePoint(field, value);
+  // Clients of valkey-search write a vector as the string "[1.0, 0.0]".
+  return field.type === 'VECTOR' ? parseVector(field, value) : value;
+}
+
+/** Reads anything but a string or null. */
 function jsonValue(field: Field, text: Buffer, span: Span): FieldValue {
   switch (text[span.start]) {
-    case QUOTE:
-      if (field.type === 'TAG' || field.type === 'TEXT') return unquote(text, span);
-      if (field.type === 'GEO') return parsePoint(field, unquote(text, span));
-      break;
     case LETTER_T:
     case LETTER_F:
       if (field.type === 'TAG') return getLatin1(text, span.start, span.end);
       break;
     case OPEN_ARRAY:
-      if (field.type === 'VECTOR') return jsonVector(field, text, span);
+      if (field.type === 'VECTOR') return parseVector(field, getLatin1(text, span.start, span.end));
       break;
     case OPEN_OBJECT:
       break;
     default:
-      if (field.type === 'NUMERIC') return Number(getLatin1(text, span.start, span.end));
+      if (field.type === 'NUMERIC') {
+        const digits = getLatin1(text, span.start, span.end);
+        const value = Number(digits);
+        return { value, remainder: remainderOf(digits, value) };
+      }
   }
   throw mismatch(field);
 }
 
-function jsonVector(field: VectorField, text: Buffer, { start, end }: Span): Uint8Array {
+function parseVector(field: VectorField, text: ByteKey): Uint8Array {
   const { dimensions } = field;
-  if (end - start > MAX_NUMBER_BYTES * dimensions) throw mismatch(field);
-  const elements: unknown[] = JSON.parse(getLatin1(text, start, end));
-  if (elements.length !== dimensions) throw mismatch(field);
+  if (text.length > MAX_NUMBER_BYTES * (dimensions + 1)) throw mismatch(field);
+  let elements: unknown;
+  try {
+    elements = JSON.parse(text);
+  } catch {
+    throw mismatch(field);
+  }
+  if (!Array.isArray(elements) || elements.length !== dimensions) throw mismatch(field);
   const bytes = Buffer.allocUnsafe(4 * dimensions);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   for (let i = 0; i < dimensions; i++) {

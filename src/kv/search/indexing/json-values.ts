@@ -38,6 +38,26 @@ export function unquote(text: Buffer, { start, end }: Span): ByteKey {
   return content.includes('\\') ? JSON.parse(`"${content}"`) : content;
 }
 
+/** The length of `\u001f`. */
+const MAX_ESCAPE_BYTES = 6;
+const LETTER_U = 0x75;
+
+/** `unquote` for a string of any length. */
+export function* unquoteInSteps(text: Buffer, { start, end }: Span): Steps<ByteKey> {
+  let value = '';
+  let from = start;
+  while (end - from > UNITS_PER_STEP + MAX_ESCAPE_BYTES) {
+    let to = from + 1;
+    while (to < from + UNITS_PER_STEP - MAX_ESCAPE_BYTES)
+      to += text[to] !== BACKSLASH ? 1 : text[to + 1] === LETTER_U ? MAX_ESCAPE_BYTES : 2;
+    // `unquote` skips one byte at each end.
+    value += unquote(text, { start: from, end: to + 1 });
+    from = to - 1;
+    yield;
+  }
+  return value + unquote(text, { start: from, end });
+}
+
 export class JsonScanner<Path extends ScannedPath> {
   readonly #text: Buffer;
   readonly #work: Work;

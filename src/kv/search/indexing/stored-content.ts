@@ -5,9 +5,8 @@ import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
 import type { Steps } from '../../../common/steps.js';
 import type { EpochMs } from '../../../common/time.js';
 import { DocumentTree } from '../../../storage/store/index/documents.js';
+import type { AnalysisResult } from '../../../storage/store/index/run/types.js';
 import type {
-  Analysis,
-  AnalysisFailure,
   Analyzer,
   IndexDefinition,
   StoredDocument,
@@ -23,7 +22,7 @@ import {
   toNamedField,
 } from '../../types/hash.js';
 import { schemaOf } from '../language/definition.js';
-import type { DocumentContent } from '../types.js';
+import type { DocumentContent, Field as SchemaField } from '../types.js';
 import { analyze } from './analyze.js';
 
 /** A hash can have gigabytes. This bounds what is read of one. */
@@ -102,14 +101,17 @@ export function hasOnlyExpiredFields(document: StoredDocument, asOf: number): Pr
 /**
  * The node's `Analyzer`.
  *
- * @param asOf - See `readContent`. By default no field is left out, so that a row depends on no clock.
+ * @param asOf - See `readContent`. By default no field is left out, so that the result depends on no clock.
+ * @param wanted - See `analyze`.
  */
 export const analyzeStored = (async (
   definition: IndexDefinition,
   document: StoredDocument,
   asOf = -Infinity,
-): Promise<Steps<Analysis | AnalysisFailure>> => {
-  return analyzeSafely(definition, await readContent(document, identifiersOf(definition), asOf));
+  wanted: ReadonlySet<SchemaField> | null = null,
+): Promise<Steps<AnalysisResult>> => {
+  const content = await readContent(document, identifiersOf(definition), asOf);
+  return analyzeSafely(definition, document.key, content, wanted);
 }) satisfies Analyzer;
 
 function identifiersOf(definition: IndexDefinition): ByteKey[] {
@@ -124,11 +126,13 @@ function identifiersOf(definition: IndexDefinition): ByteKey[] {
 /** A bug in the analyzer would otherwise stop every replica, and again after each restart. */
 function* analyzeSafely(
   definition: IndexDefinition,
+  key: ByteKey,
   content: DocumentContent | null,
-): Steps<Analysis | AnalysisFailure> {
+  wanted: ReadonlySet<SchemaField> | null,
+): Steps<AnalysisResult> {
   if (content === null) return { failure: `the indexed fields exceed ${MAX_CONTENT_BYTES} bytes` };
   try {
-    return yield* analyze(schemaOf(definition), content);
+    return yield* analyze(schemaOf(definition), key, content, wanted);
   } catch (error) {
     return { failure: toByteKey(Buffer.from(`internal error: ${error}`)) };
   }

@@ -5,6 +5,9 @@
  * - Punctuation without a meaning separates tokens and is dropped, so `run.jump` is two words.
  * - A quote that is never closed is such punctuation if it is single, and an error if it is double.
  *
+ * Tags differ from Redis, which reads `{a/b}` as `a b`, and `{C++}` as `C`. Here a tag is all that
+ * precedes the next `|` or `}`, unless it is one quoted string, parameter or wildcard pattern.
+ *
  * A parsing expression grammar takes the first match instead of the longest, and could state these
  * rules only by backtracking. This lexer takes linear time.
  */
@@ -33,7 +36,15 @@ type Punctuation =
   | '"';
 
 export interface Token {
-  readonly kind: ValueKind | Punctuation | 'field' | 'wildcard' | 'comparison' | '=>' | 'end';
+  readonly kind:
+    | ValueKind
+    | Punctuation
+    | 'tag'
+    | 'field'
+    | 'wildcard'
+    | 'comparison'
+    | '=>'
+    | 'end';
   /** With its escapes, but without quotes, stars, `@` or `$`. Empty for punctuation. */
   readonly text: ByteKey;
   /** The position in the query, in bytes. */
@@ -48,7 +59,9 @@ const MAX_TOKENS = 16_384;
 /** A backslash escapes ASCII punctuation and white space. */
 const ESCAPABLE = String.raw`[\t-\r -/:-@[-\x60{-~]`;
 const WORD_BYTE = String.raw`[\w\x80-\xff]`;
-const WORD_SOURCE = String.raw`(?:${WORD_BYTE}|\\${ESCAPABLE})+`;
+/** Outside quotes, it also escapes any character beyond ASCII. */
+const BARE_ESCAPABLE = String.raw`(?:${ESCAPABLE}|[\x80-\xff])`;
+const WORD_SOURCE = String.raw`(?:${WORD_BYTE}|\\${BARE_ESCAPABLE})+`;
 const INFINITY = `[+-]?inf(?!${WORD_BYTE})`;
 
 const ESCAPE = new RegExp(String.raw`\\(${ESCAPABLE})`, 'g');
@@ -64,12 +77,40 @@ const QUOTED: Record<Dialect, RegExp> = {
   1: /"(?:[^"\\]|\\.)*"/sy,
   2: /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy,
 };
+const SPACE = String.raw`[\t-\r ]`;
+/** A tag that is more than literal text. The groups are a star, `w`, a quoted string, a name and a star. */
+const SPECIAL_TAG = new RegExp(
+  String.raw`(\*?)(?:(w?)(${QUOTED[2].source})|\$(${WORD_SOURCE}))(\*?)(?=${SPACE}*[|}])`,
+  'sy',
+);
+/** Ends before trailing spaces. A star can only be at either end. */
+const LITERAL_TAG = new RegExp(
+  String.raw`(\*?)((?:${SPACE}*(?:\\.|[^\t-\r |}*\\]))+(?:${SPACE}+(?=\*))?)(\*?)`,
+  'sy',
+);
+/** An escape, or a parameter that is one of a tag's words. */
+const TAG_SUBSTITUTION = new RegExp(
+  String.raw`\\(${BARE_ESCAPABLE})|(?<=^|${SPACE})\$(${WORD_BYTE}+)(?=$|${SPACE})`,
+  'g',
+);
 const SPACES = /[\t-\r ]+/y;
 const COMPARISON = /[=!]=|[<>]=?/y;
 const PUNCTUATION = '(){}[]|:;-~*%"';
 
 export const unescapeText = (text: ByteKey): ByteKey =>
   text.includes('\\') ? text.replace(ESCAPE, '$1') : text;
+
+/** Returns the tag that the text of a `tag` token stands for. */
+export const resolveTag = (text: ByteKey, parameter: (name: ByteKey) => ByteKey): ByteKey =>
+  text.replace(
+    TAG_SUBSTITUTION,
+    (_, escaped?: ByteKey, name?: ByteKey) => escaped ?? parameter(name!),
+  );
+
+const affixOf = (isSuffix: boolean, isPrefix: boolean): Token['affix'] => {
+  if (isPrefix) return isSuffix ? 'infix' : 'prefix';
+  return isSuffix ? 'suffix' : null;
+};
 
 /** Yields the words of a phrase, as `RegExp` matches. */
 export const wordsOf = (phrase: ByteKey): Iterable<RegExpExecArray> => phrase.matchAll(WORDS);
@@ -88,6 +129,8 @@ class Lexer {
   readonly #query: ByteKey;
   readonly #dialect: Dialect;
   readonly #tokens: Token[] = [];
+  /** True between the braces of a list of tags. */
+  #isInTags = false;
 
   constructor(query: ByteKey, dialect: Dialect) {
     this.#query = query;
@@ -98,7 +141,8 @@ class Lexer {
     let offset = this.#endOf(SPACES, 0);
     for (let count = 0; offset < this.#query.length; count++) {
       if (count === MAX_TOKENS) throw queryTooLarge(MAX_TOKENS, 'tokens');
-      offset = this.#endOf(SPACES, this.#value(offset) ?? this.#operator(offset));
+      const end = this.#isInTags ? this.#tag(offset) : this.#value(offset);
+      offset = this.#endOf(SPACES, end ?? this.#operator(offset));
     }
     // Redis reports an unexpected end at the last token.
     this.#add('end', '', this.#tokens.at(-1)?.offset ?? 0);
@@ -146,15 +190,32 @@ class Lexer {
       }
     }
     const isPrefix = query[end] === '*';
-    if (isPrefix) this.#add(kind, text, offset, isSuffix ? 'infix' : 'prefix');
-    else this.#add(kind, text, offset, isSuffix ? 'suffix' : null);
+    this.#add(kind, text, offset, affixOf(isSuffix, isPrefix));
     return isPrefix ? end + 1 : end;
+  }
+
+  /** Like `#value`, for one tag. */
+  #tag(offset: number): number | null {
+    const special = this.#match(SPECIAL_TAG, offset);
+    if (special !== null) {
+      const [whole, before, w, quoted, parameter, after] = special;
+      const kind = w ? 'wildcard' : quoted ? 'quoted' : 'parameter';
+      this.#add(kind, parameter ?? quoted!.slice(1, -1), offset, affixOf(!!before, !!after));
+      return offset + whole.length;
+    }
+    const literal = this.#match(LITERAL_TAG, offset);
+    if (literal === null) return null;
+    const [whole, before, text, after] = literal;
+    this.#add('tag', text!, offset, affixOf(!!before, !!after));
+    return offset + whole.length;
   }
 
   /** Reads a field's name or an operator, or else drops one byte. Returns the end. */
   #operator(offset: number): number {
     const query = this.#query;
     const first = query[offset]!;
+    if (first === '{') this.#isInTags = this.#tokens.at(-1)?.kind !== '=>';
+    if (first === '}') this.#isInTags = false;
     if (PUNCTUATION.includes(first)) this.#add(first as Punctuation, '', offset);
     else if (first === '@') {
       const end = Math.max(this.#endOf(WORD, offset + 1), this.#endOf(DOTTED_FIELD, offset + 1));
@@ -169,6 +230,11 @@ class Lexer {
       return Math.max(end, offset + 1);
     }
     return offset + 1;
+  }
+
+  #match(pattern: RegExp, offset: number): RegExpExecArray | null {
+    pattern.lastIndex = offset;
+    return pattern.exec(this.#query);
   }
 
   /** Returns the end of the match at `offset`, or `offset` if there is none. */

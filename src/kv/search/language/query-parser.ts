@@ -24,7 +24,7 @@
  * @see https://redis.io/docs/latest/develop/ai/search-and-query/advanced-concepts/query_syntax/
  */
 
-import { MAX_SEARCH_RESULTS } from '../../../api/search.js';
+import { MAX_NEIGHBORS } from '../../../api/search.js';
 import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
 import { METERS_PER_UNIT } from '../../commands/geo.js';
 import { MAX_LATITUDE, MAX_LONGITUDE } from '../../encodings/geohash.js';
@@ -44,15 +44,19 @@ import type {
   VectorQuery,
 } from '../types.js';
 import { excerpt, unsupported } from './arg-cursor.js';
-import { foldCase } from './case-fold.js';
+import { type ExactNumber, parseExactNumber, remainderOf } from './numbers.js';
 import {
   type Dialect,
   queryTooLarge,
+  resolveTag,
   type Token,
   tokenize,
   unescapeText,
   wordsOf,
 } from './query-lexer.js';
+import { tagFormOf } from './tags.js';
+import { combine, IGNORED, NOTHING, TextQueries } from './text-queries.js';
+import { normalize } from './unicode.js';
 import { stopWordsOf } from './words.js';
 
 /** Includes the text of a parameter each time that it is used, but not vectors. */
@@ -78,8 +82,6 @@ const DISABLED_ATTRIBUTES = new Map([
   ['slop', '-1'],
 ]);
 
-const NOTHING: Query = { kind: 'or', children: [] };
-
 /** The options of FT.SEARCH that affect how its query is read. */
 export interface QueryOptions {
   readonly dialect: Dialect;
@@ -100,26 +102,33 @@ export function parseQuery(schema: Schema, query: Uint8Array, options: QueryOpti
   return new QueryParser(schema, toByteKey(query), options).parse();
 }
 
-export interface Bound {
-  readonly value: number;
+export interface Bound extends ExactNumber {
   readonly isExclusive: boolean;
 }
+
+const LOWEST: Bound = { value: -Infinity, remainder: 0, isExclusive: false };
+const HIGHEST: Bound = { value: Infinity, remainder: 0, isExclusive: false };
 
 /** Parses a bound such as `5`, `(5` or `-inf`, which is given as one argument. */
 export function parseBound(text: ByteKey): Bound | null {
   const isExclusive = text.startsWith('(');
-  const value = parseDouble(fromByteKey(isExclusive ? text.slice(1) : text));
-  return value === null ? null : { value, isExclusive };
+  const number = parseExactNumber(isExclusive ? text.slice(1) : text);
+  return number && { ...number, isExclusive };
 }
 
-export const numericQuery = (field: NumericField, min: Bound, max: Bound): Query => ({
-  kind: 'numeric',
-  field,
-  min: min.value,
-  max: max.value,
-  excludesMin: min.isExclusive,
-  excludesMax: max.isExclusive,
-});
+export function numericQuery(field: NumericField, min: Bound, max: Bound): Query {
+  if (field.isUnindexed) return NOTHING;
+  return {
+    kind: 'numeric',
+    field,
+    min: min.value,
+    max: max.value,
+    minRemainder: min.remainder,
+    maxRemainder: max.remainder,
+    excludesMin: min.isExclusive,
+    excludesMax: max.isExclusive,
+  };
+}
 
 /** @throws {CommandError} If the center is not on the map, or the radius or its unit is invalid. */
 export function geoQuery(
@@ -134,11 +143,9 @@ export function geoQuery(
   if (Math.abs(longitude) > MAX_LONGITUDE || Math.abs(latitude) > MAX_LATITUDE)
     throw new CommandError('Invalid GeoFilter lat/lon');
   if (radius <= 0) throw new CommandError('Invalid GeoFilter radius');
+  if (field.isUnindexed) return NOTHING;
   return { kind: 'geo', field, longitude, latitude, radiusMeters: radius * meters };
 }
-
-const combine = (kind: 'and' | 'or', children: Query[]): Query =>
-  children.length === 1 ? children[0]! : { kind, children };
 
 const isValue = ({ kind }: Token): boolean =>
   kind === 'word' || kind === 'number' || kind === 'parameter' || kind === 'quoted';
@@ -185,7 +192,7 @@ class QueryParser {
     const query = this.#peek().kind === 'end' ? NOTHING : (this.#star() ?? this.#expression());
     const knn = this.#accept('=>') ? this.#knn() : null;
     this.#expect('end');
-    return { query, knn, distanceNames: this.#distanceNames };
+    return { query: query === IGNORED ? NOTHING : query, knn, distanceNames: this.#distanceNames };
   }
 
   /** Reads `*`, in any number of parentheses. It cannot be combined with other clauses. */
@@ -231,7 +238,7 @@ class QueryParser {
         else checkDisabled(name, value);
       });
     this.#depth--;
-    return weight === 1 ? query : { kind: 'weighted', child: query, weight };
+    return weight === 1 || query === IGNORED ? query : { kind: 'weighted', child: query, weight };
   }
 
   #operand(): Query {
@@ -243,11 +250,11 @@ class QueryParser {
     // In dialect 1, these operators extend over the following clauses, except for a few kinds.
     if (this.#accept('-')) {
       const child = this.#isDialect1 ? this.#intersection(['-', '~', 'quoted']) : this.#clause();
-      return { kind: 'not', child };
+      return child === IGNORED ? child : { kind: 'not', child };
     }
     if (this.#accept('~')) {
       const child = this.#isDialect1 ? this.#intersection(['~']) : this.#clause();
-      return { kind: 'optional', child };
+      return child === IGNORED ? child : { kind: 'optional', child };
     }
     const token = this.#peek();
     if (token.kind === 'field') return this.#fieldClause();
@@ -270,52 +277,52 @@ class QueryParser {
   }
 
   #isStopWord(word: ByteKey): boolean {
-    return stopWordsOf(this.#schema).has(foldCase(word));
+    return stopWordsOf(this.#schema).has(normalize(word, 'words'));
   }
 
   #text(): Query {
-    const token = this.#peek();
     const fields = this.#textScope();
-    if (token.kind === 'quoted' && token.affix === null && token.text !== '') {
-      this.#checkPhrase(this.#next());
-      return { kind: 'phrase', fields, text: token.text };
-    }
-    const pattern = token.kind === '%' ? this.#fuzzy() : this.#pattern();
-    if (pattern.text === '' && this.#isInsideModifier) checkIndexesEmpty(fields);
-    return { kind: 'word', fields, pattern, isVerbatim: this.#options.isVerbatim };
-  }
-
-  #checkPhrase(phrase: Token): void {
-    let count = 0;
-    for (const { 0: text, index } of wordsOf(phrase.text)) {
-      this.#countTerm();
-      // Redis's dialect 1 fails here, and redis-om turns that error into advice about stop words.
-      if (this.#isDialect1 && count < 2 && this.#isStopWord(text))
-        throw errorAt('Syntax error', phrase.offset + 1 + index, text);
-      count++;
-    }
-    if (count === 0) this.#countTerm();
-  }
-
-  #pattern(): Pattern {
-    this.#countTerm();
+    const queries = new TextQueries(
+      this.#schema,
+      fields,
+      this.#options.isVerbatim,
+      this.#countTerm,
+    );
+    if (this.#peek().kind === '%') return this.#fuzzy(queries);
+    if (this.#peek().kind === 'wildcard') return queries.pattern(this.#wildcard());
     const token = this.#peek();
-    if (this.#accept('wildcard')) {
-      const isParameter = token.text.startsWith('$');
-      const text = isParameter ? this.#textParameter(token.text.slice(1)) : token.text;
-      return { kind: 'wildcard', text };
-    }
-    if (!isValue(token)) throw this.#syntaxError();
-    return { kind: token.affix ?? 'exact', text: this.#resolveText() };
+    const text = this.#escapedText();
+    if (text === '' && this.#isInsideModifier) checkIndexesEmpty(fields);
+    if (token.kind !== 'quoted' || token.affix !== null || text === '')
+      return queries.words(text, { kind: token.affix ?? 'exact' }, token.kind !== 'word');
+    if (this.#isDialect1) this.#checkPhrase(token);
+    return queries.phrase(text);
   }
 
-  #fuzzy(): Pattern {
-    this.#countTerm();
+  /** Redis's dialect 1 fails at an early stop word, and redis-om turns that error into advice. */
+  #checkPhrase(phrase: Token): void {
+    const [first, second] = wordsOf(phrase.text);
+    for (const word of [first, second])
+      if (word && this.#isStopWord(word[0]))
+        throw errorAt('Syntax error', phrase.offset + 1 + word.index, word[0]);
+  }
+
+  #wildcard(): Pattern {
+    const { text } = this.#expect('wildcard');
+    return {
+      kind: 'wildcard',
+      text: text.startsWith('$') ? this.#textParameter(text.slice(1)) : text,
+    };
+  }
+
+  #fuzzy(queries: TextQueries): Query {
     let distance = 0;
     while (distance < MAX_FUZZY_DISTANCE && this.#accept('%')) distance++;
-    const text = this.#value();
+    const { kind, affix } = this.#peek();
+    if (affix !== null) throw this.#syntaxError();
+    const text = this.#escapedText();
     for (let i = 0; i < distance; i++) this.#expect('%');
-    return { kind: 'fuzzy', text, distance };
+    return queries.words(text, { kind: 'fuzzy', distance }, kind !== 'word');
   }
 
   #textScope(): readonly TextField[] {
@@ -381,7 +388,10 @@ class QueryParser {
     this.#expect('}');
     if (field === null) return NOTHING;
     if (patterns.some(({ text }) => text === '')) checkIndexesEmpty([field]);
-    return { kind: 'tag', field, patterns };
+    if (field.isUnindexed) return NOTHING;
+    const form = tagFormOf(field);
+    const normalized = patterns.map((each) => ({ ...each, text: normalize(each.text, form) }));
+    return { kind: 'tag', field, patterns: normalized };
   }
 
   /** Reads `({a} | {b})`. Redis has no such form, but `@langchain/redis` sends it. */
@@ -396,13 +406,14 @@ class QueryParser {
     return combine('or', children);
   }
 
-  /** Several words are one tag, with a space between each two: `{new york}`. */
   #tag(): Pattern {
-    const pattern = this.#pattern();
-    if (pattern.kind !== 'exact') return pattern;
-    let { text } = pattern;
-    while (isValue(this.#peek())) text += ` ${this.#value()}`;
-    return { kind: 'exact', text };
+    this.#countTerm();
+    const { kind, text, affix } = this.#peek();
+    if (kind === 'wildcard') return this.#wildcard();
+    if (kind !== 'tag') return { kind: affix ?? 'exact', text: unescapeText(this.#escapedText()) };
+    const tag = resolveTag(text, (name) => unescapeText(this.#textParameter(name)));
+    this.#position++;
+    return { kind: affix ?? 'exact', text: tag };
   }
 
   /** Reads what follows `@field:[`. */
@@ -431,43 +442,53 @@ class QueryParser {
     this.#countTerm();
     const field = this.#field(name, 'NUMERIC')!;
     const operator = this.#next().text;
-    const bound = { value: this.#number(), isExclusive: operator.length === 1 };
-    const min = operator.startsWith('<') ? { value: -Infinity, isExclusive: false } : bound;
-    const max = operator.startsWith('>') ? { value: Infinity, isExclusive: false } : bound;
+    const bound = { ...this.#exactNumber(), isExclusive: operator.length === 1 };
+    const min = operator.startsWith('<') ? LOWEST : bound;
+    const max = operator.startsWith('>') ? HIGHEST : bound;
     const query = numericQuery(field, min, max);
     return operator === '!=' ? { kind: 'not', child: query } : query;
   }
 
   #bound(): Bound {
     const hasParenthesis = this.#accept('(');
-    let sign = 1;
-    while (this.#accept('-')) sign = -sign;
+    let isNegated = false;
+    while (this.#accept('-')) isNegated = !isNegated;
+    const { value, remainder, isExclusive } = this.#boundValue();
+    return {
+      value: isNegated ? -value : value,
+      remainder: isNegated ? 0 - remainder : remainder,
+      isExclusive: hasParenthesis || isExclusive,
+    };
+  }
+
+  /** Reads a number or a parameter, which can have a sign of its own. */
+  #boundValue(): Bound {
     const { kind, text, affix } = this.#peek();
     if ((kind !== 'number' && kind !== 'parameter') || affix !== null) throw this.#syntaxError();
+    const given = this.#value();
     if (kind === 'number') {
-      this.#position++;
       // The lexer has checked the text. Of its forms, `Number` lacks only `inf`.
       const value = Number(text);
-      const infinity = text.startsWith('-') ? -Infinity : Infinity;
-      return {
-        value: sign * (Number.isNaN(value) ? infinity : value),
-        isExclusive: hasParenthesis,
-      };
+      if (Number.isNaN(value)) return text.startsWith('-') ? LOWEST : HIGHEST;
+      return { value, remainder: remainderOf(text, value), isExclusive: false };
     }
-    const given = this.#resolveText();
     const bound = parseBound(given);
     if (bound === null)
       throw new CommandError(
         `Invalid numeric value (${excerpt(given)}) for parameter \`${excerpt(text)}\``,
       );
-    return { value: sign * bound.value, isExclusive: hasParenthesis || bound.isExclusive };
+    return bound;
+  }
+
+  #exactNumber(): ExactNumber {
+    const { offset, text } = this.#peek();
+    const bound = this.#bound();
+    if (bound.isExclusive) throw errorAt('Syntax error', offset, text);
+    return bound;
   }
 
   #number(): number {
-    const { offset, text } = this.#peek();
-    const { value, isExclusive } = this.#bound();
-    if (isExclusive) throw errorAt('Syntax error', offset, text);
-    return value;
+    return this.#exactNumber().value;
   }
 
   #vectorRange(name: Token): Query {
@@ -490,8 +511,8 @@ class QueryParser {
     this.#position++;
     const k = this.#number();
     if (!Number.isInteger(k) || k < 0) throw new CommandError(`Invalid numeric value (${k}) for K`);
-    if (k > MAX_SEARCH_RESULTS)
-      throw new CommandError(`ERR KNN exceeds the limit of ${MAX_SEARCH_RESULTS} results`, 'LIMIT');
+    if (k > MAX_NEIGHBORS)
+      throw new CommandError(`ERR KNN exceeds the limit of ${MAX_NEIGHBORS} results`, 'LIMIT');
     const field = this.#field(this.#expect('field'), 'VECTOR')!;
     let knn: VectorQuery = { field, vector: this.#vector(field), distanceName: null };
     while (!this.#accept(']')) {
@@ -579,21 +600,23 @@ class QueryParser {
     return field;
   }
 
-  /** Reads a value without stars. */
+  /** Reads a value without stars, and removes its escapes. */
   #value(): ByteKey {
-    const token = this.#peek();
-    if (!isValue(token) || token.affix !== null) throw this.#syntaxError();
-    return this.#resolveText();
+    if (this.#peek().affix !== null) throw this.#syntaxError();
+    return unescapeText(this.#escapedText());
   }
 
-  /** Consumes a value's token, and returns its text or its parameter's, without escapes. */
-  #resolveText(): ByteKey {
-    if (this.#isDialect1 && this.#peek().kind === 'parameter') throw this.#syntaxError();
-    const { kind, text } = this.#next();
-    return unescapeText(kind === 'parameter' ? this.#textParameter(text) : text);
+  /** Consumes a value's token, and returns its text or its parameter's. */
+  #escapedText(): ByteKey {
+    const token = this.#peek();
+    if (!isValue(token)) throw this.#syntaxError();
+    const text = token.kind === 'parameter' ? this.#textParameter(token.text) : token.text;
+    this.#position++;
+    return text;
   }
 
   #textParameter(name: ByteKey): ByteKey {
+    if (this.#isDialect1) throw this.#syntaxError();
     const value = this.#parameter(name);
     this.#bytes += value.length;
     if (this.#bytes > MAX_QUERY_BYTES) throw queryTooLarge(MAX_QUERY_BYTES, 'bytes');
@@ -606,9 +629,9 @@ class QueryParser {
     return value;
   }
 
-  #countTerm(): void {
+  readonly #countTerm = (): void => {
     if (++this.#terms > MAX_TERMS) throw queryTooLarge(MAX_TERMS, 'terms');
-  }
+  };
 
   #peek(ahead = 0): Token {
     return this.#tokens[this.#position + ahead] ?? this.#tokens.at(-1)!;

@@ -35,12 +35,58 @@ const REFUSED_OPTIONS = new Set([
   'WITHPAYLOADS',
 ]);
 
-/** The options as they were given. Names are resolved afterwards, since the query can define some. */
-class SearchOptions {
-  dialect: Dialect = 1;
+/** The options that FT.SEARCH and FT.AGGREGATE share. They can be passed to `parseQuery`. */
+export class SharedOptions {
+  dialect: Dialect;
   readonly parameters = new Map<ByteKey, Uint8Array>();
   isVerbatim = false;
   textFields: ByteKey[] | null = null;
+  timeoutMs: number | null = null;
+
+  constructor(defaultDialect: Dialect) {
+    this.dialect = defaultDialect;
+  }
+
+  /** Reads the arguments of the uppercase `option`. Returns false if it is not a shared one. */
+  parse(option: string, cursor: ArgCursor): boolean {
+    switch (option) {
+      case 'PARAMS':
+        parseParameters(cursor.list(option), this.parameters);
+        return true;
+      case 'DIALECT': {
+        const dialect = cursor.integer(option, 1);
+        if (dialect !== 1 && dialect !== 2) throw unsupported(`DIALECT ${dialect}`, 'use 1 or 2');
+        this.dialect = dialect;
+        return true;
+      }
+      case 'VERBATIM':
+        this.isVerbatim = true;
+        return true;
+      case 'TIMEOUT':
+        this.timeoutMs = cursor.integer(option) || null;
+        return true;
+      case 'LANGUAGE':
+        cursor.english();
+        return true;
+      case 'SCORER':
+        if (!cursor.accept('BM25STD') && !cursor.accept('BM25'))
+          throw unsupported(`SCORER ${excerpt(cursor.text(option))}`, 'use BM25STD');
+        return true;
+      default:
+        return false;
+    }
+  }
+}
+
+/** @throws {CommandError} If the arguments of a query are too many or too large to parse at once. */
+export function checkArgumentSize(args: Args): void {
+  if (args.length > MAX_ARGUMENTS) throw queryTooLarge(MAX_ARGUMENTS, 'arguments');
+  if (args.reduce((bytes, arg) => bytes + arg.length, 0) > MAX_ARGUMENT_BYTES)
+    throw queryTooLarge(MAX_ARGUMENT_BYTES, 'bytes of arguments');
+}
+
+/** The options as they were given. Names are resolved afterwards, since the query can define some. */
+class SearchOptions extends SharedOptions {
   readonly filters: Query[] = [];
   sortBy: { readonly name: ByteKey; readonly isDescending: boolean } | null = null;
   offset = 0;
@@ -50,7 +96,6 @@ class SearchOptions {
   withScores = false;
   withSortKeys = false;
   keys: ByteKey[] | null = null;
-  timeoutMs: number | null = null;
 }
 
 /**
@@ -58,12 +103,10 @@ class SearchOptions {
  * @returns A search that does not refer to `args`.
  * @throws {CommandError} If they are malformed, exceed a limit, or have an unsupported option.
  */
-export function parseSearch(schema: Schema, args: Args): Search {
+export function parseSearch(schema: Schema, args: Args, defaultDialect: Dialect = 1): Search {
   if (args.length === 0) throw wrongArity('ft.search');
-  if (args.length > MAX_ARGUMENTS) throw queryTooLarge(MAX_ARGUMENTS, 'arguments');
-  if (args.reduce((bytes, arg) => bytes + arg.length, 0) > MAX_ARGUMENT_BYTES)
-    throw queryTooLarge(MAX_ARGUMENT_BYTES, 'bytes of arguments');
-  const options = new SearchOptions();
+  checkArgumentSize(args);
+  const options = new SearchOptions(defaultDialect);
   for (const cursor = new ArgCursor(args, 1); !cursor.isAtEnd; )
     parseOption(schema, cursor, options);
   const { query, knn, distanceNames } = parseQuery(schema, args[0]!, options);
@@ -104,20 +147,8 @@ function parseOption(schema: Schema, cursor: ArgCursor, options: SearchOptions):
     case 'RETURN':
       options.returned = parseReturned(cursor.list(option));
       break;
-    case 'PARAMS':
-      parseParameters(cursor.list(option), options.parameters);
-      break;
-    case 'DIALECT': {
-      const dialect = cursor.integer(option, 1);
-      if (dialect !== 1 && dialect !== 2) throw unsupported(`DIALECT ${dialect}`, 'use 1 or 2');
-      options.dialect = dialect;
-      break;
-    }
     case 'NOCONTENT':
       options.hasContent = false;
-      break;
-    case 'VERBATIM':
-      options.isVerbatim = true;
       break;
     case 'WITHSCORES':
       options.withScores = true;
@@ -143,17 +174,8 @@ function parseOption(schema: Schema, cursor: ArgCursor, options: SearchOptions):
       if (options.filters.length === MAX_NAMES) throw queryTooLarge(MAX_NAMES, 'filters');
       options.filters.push((option === 'FILTER' ? parseFilter : parseGeoFilter)(schema, cursor));
       break;
-    case 'TIMEOUT':
-      options.timeoutMs = cursor.integer(option) || null;
-      break;
-    case 'LANGUAGE':
-      cursor.english();
-      break;
-    case 'SCORER':
-      if (!cursor.accept('BM25STD') && !cursor.accept('BM25'))
-        throw unsupported(`SCORER ${excerpt(cursor.text(option))}`, 'use BM25STD');
-      break;
     default:
+      if (options.parse(option, cursor)) break;
       if (REFUSED_OPTIONS.has(option)) throw unsupported(`${option} in FT.SEARCH`);
       throw new CommandError(
         `Unknown argument \`${excerpt(toByteKey(given))}\` at position ${cursor.position - 1} for <main>`,

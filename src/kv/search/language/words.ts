@@ -2,24 +2,41 @@
 
 import { stem } from 'porter2';
 import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
-import type { Steps } from '../../../common/steps.js';
 import type { Schema } from '../types.js';
-import { ITEM_UNITS, type Work } from '../work.js';
+import { ITEM_UNITS } from '../work.js';
+import { classOf, IN_WORD, normalize, PUNCTUATION, SPACE, SYMBOL } from './unicode.js';
+import { codePointAt, isAsciiSpace, sizeOf } from './utf8.js';
+
+export class StopWords {
+  /** The length of the longest. */
+  readonly maxBytes: number;
+  readonly #words: ReadonlySet<ByteKey>;
+
+  constructor(words: readonly ByteKey[]) {
+    this.#words = new Set(words.map((word) => normalize(word, 'words')));
+    this.maxBytes = Math.max(0, ...Array.from(this.#words, (word) => word.length));
+  }
+
+  /** @param word - In the normal form `words`. */
+  has(word: ByteKey): boolean {
+    return this.#words.has(word);
+  }
+}
 
 // biome-ignore format: Redis's list.
-const DEFAULT_STOP_WORDS: ReadonlySet<ByteKey> = new Set([
+const DEFAULT_STOP_WORDS = new StopWords([
   'a', 'an', 'and', 'are', 'as', 'at', 'be', 'but', 'by', 'for', 'if', 'in', 'into', 'is', 'it',
   'no', 'not', 'of', 'on', 'or', 'such', 'that', 'the', 'their', 'then', 'there', 'these', 'they',
   'this', 'to', 'was', 'will', 'with',
 ]);
 
-const customStopWords = new WeakMap<Schema, ReadonlySet<ByteKey>>();
+const customStopWords = new WeakMap<Schema, StopWords>();
 
-export function stopWordsOf(schema: Schema): ReadonlySet<ByteKey> {
+export function stopWordsOf(schema: Schema): StopWords {
   if (schema.stopWords === null) return DEFAULT_STOP_WORDS;
   let words = customStopWords.get(schema);
   if (words === undefined) {
-    words = new Set(schema.stopWords);
+    words = new StopWords(schema.stopWords);
     customStopWords.set(schema, words);
   }
   return words;
@@ -30,51 +47,122 @@ const BACKSLASH = 0x5c;
  * All of ASCII separates words, except letters, digits, `_` and `\`. Redis differs in that it deletes
  * line breaks, which joins the last word of a line with the first word of the next.
  */
-const IS_SEPARATOR = new Uint8Array(256).map((_, byte) =>
-  Number(byte < 0x80 && !/[\w\\]/.test(String.fromCharCode(byte))),
+const ASCII_CLASSES = new Uint8Array(0x80).map((_, byte) => {
+  if (/\w/.test(String.fromCharCode(byte))) return IN_WORD;
+  return isAsciiSpace(byte) ? SPACE : PUNCTUATION;
+});
+
+const IS_ASCII_IN_WORD = new Uint8Array(256).map((_, byte) =>
+  Number(ASCII_CLASSES[byte] === IN_WORD),
 );
 
+/** A flag is a pair of these. */
+const isRegionalIndicator = (code: number): boolean => code >= 0x1f1e6 && code <= 0x1f1ff;
+
+/** The widest separator before a word. Only a symbol can touch its neighbor. */
+export type Gap = 'none' | 'punctuation' | 'space';
+
+export interface WordSink {
+  /** Adds the bytes with `start <= offset < end` to the current word. */
+  append(text: ByteKey, start: number, end: number): void;
+  endWord(gap: Gap): void;
+}
+
 /**
- * Calls `visit` for each word of a text. A backslash makes the next character part of the word, so
- * `e\-mail, fax` has the words `e-mail` and `fax`.
+ * Splits a text that arrives in parts. Spaces and punctuation of any script end a word. An emoji or
+ * another symbol beyond ASCII is a word of its own, so `5€` has two. A backslash makes the next
+ * character part of the word, so `e\-mail, fax` has the words `e-mail` and `fax`.
  */
-export function* forEachWord(text: ByteKey, work: Work, visit: (word: ByteKey) => void): Steps {
-  /** The part of the current word that precedes `start`. Empty unless the word has an escape. */
-  let head = '';
-  let start = 0;
-  let counted = 0;
-  for (let offset = 0; offset <= text.length; offset++) {
-    const byte = offset < text.length ? text.charCodeAt(offset) : 0;
-    if (byte === BACKSLASH) {
-      head += text.slice(start, offset);
-      start = offset + 1;
-      if (start < text.length) offset++;
-    } else if (IS_SEPARATOR[byte] === 1) {
-      if (offset > start || head !== '') visit(head + text.slice(start, offset));
-      head = '';
-      start = offset + 1;
-    } else if (offset - counted < 1024) continue;
-    if (work.add(ITEM_UNITS + offset - counted)) yield;
-    counted = offset;
+export class WordSplitter {
+  readonly #sink: WordSink;
+  #state: 'between' | 'in-word' | 'in-flag' = 'between';
+  #isEscaped = false;
+  #gap: Gap = 'space';
+
+  constructor(sink: WordSink) {
+    this.#sink = sink;
   }
+
+  /** @param text - Whole characters in the normal form `words`. */
+  push(text: ByteKey): void {
+    for (let offset = 0; offset < text.length; ) {
+      const start = offset;
+      const code = codePointAt(text, offset);
+      offset += sizeOf(code);
+      const kind = code < 0x80 ? ASCII_CLASSES[code] : classOf(code);
+      if (kind === IN_WORD || this.#isEscaped) {
+        while (offset < text.length && IS_ASCII_IN_WORD[text.charCodeAt(offset)]) offset++;
+        if (this.#state === 'in-flag') this.#endWord();
+        this.#sink.append(text, start, offset);
+        this.#state = 'in-word';
+        this.#isEscaped = false;
+      } else if (code === BACKSLASH) this.#isEscaped = true;
+      else if (kind === SYMBOL) {
+        const endsFlag = this.#state === 'in-flag' && isRegionalIndicator(code);
+        if (!endsFlag) this.#endWord();
+        this.#sink.append(text, start, offset);
+        this.#state = 'in-flag';
+        if (endsFlag || !isRegionalIndicator(code)) this.#endWord();
+      } else {
+        this.#endWord();
+        if (this.#gap !== 'space') this.#gap = kind === SPACE ? 'space' : 'punctuation';
+      }
+    }
+  }
+
+  /** Ends the text. Another one may follow. */
+  end(): void {
+    this.#endWord();
+    this.#isEscaped = false;
+  }
+
+  #endWord(): void {
+    if (this.#state === 'between') return;
+    this.#sink.endWord(this.#gap);
+    this.#state = 'between';
+    this.#gap = 'none';
+  }
+}
+
+export interface Word {
+  readonly text: ByteKey;
+  readonly gap: Gap;
+}
+
+/** Normalizes and splits a short text, such as a part of a query. The result includes stop words. */
+export function splitWords(text: ByteKey): Word[] {
+  const words: Word[] = [];
+  let current = '';
+  const splitter = new WordSplitter({
+    append(part, start, end) {
+      current += part.slice(start, end);
+    },
+    endWord(gap) {
+      words.push({ text: current, gap });
+      current = '';
+    },
+  });
+  splitter.push(normalize(text, 'words'));
+  splitter.end();
+  return words;
 }
 
 /** As in Redis, a document's shorter words are indexed only as they are. */
 export const MIN_STEMMED_BYTES = 4;
-const MAX_STEMMED_BYTES = 64;
+export const MAX_STEMMED_BYTES = 64;
 const MAX_CACHED_STEMS = 16 * 1024;
 /** The cost of a stem that is not cached. */
 export const STEM_UNITS = 4 * ITEM_UNITS;
 
 const stems = new Map<ByteKey, ByteKey>();
 
-/** Returns the English (Porter2) stem of a lowercase word. Both begin with the same byte. */
+/** Returns the English (Porter2) stem of a normalized word. Both begin with the same byte. */
 export function stemOf(word: ByteKey): ByteKey {
   if (word.length > MAX_STEMMED_BYTES || word.startsWith("'")) return word;
   let result = stems.get(word);
   if (result === undefined) {
     if (stems.size === MAX_CACHED_STEMS) stems.clear();
-    // A slice of a string would keep the whole document in memory.
+    // A slice of a string would keep the whole query in memory.
     const copy = toByteKey(fromByteKey(word));
     result = stem(copy);
     stems.set(copy, result);

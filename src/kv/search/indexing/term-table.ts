@@ -1,0 +1,210 @@
+/**
+ * Collects the distinct terms of one document, with their frequencies and positions.
+ *
+ * A text of 8 MiB can have over a million distinct words. As strings in a `Map`, they would take more
+ * than 150 MiB. So this is a hash table with open addressing, and all its data is in typed arrays.
+ */
+
+import { type ByteKey, getLatin1 } from '../../../common/bytes.js';
+import type { Steps } from '../../../common/steps.js';
+import type { DocumentTerms } from '../../../storage/store/index/run/types.js';
+import { TERM_HEADER_BYTES, TERM_KINDS } from './terms.js';
+
+/** Keeps a client from choosing words that collide. The results do not depend on it. */
+const SEED = (Math.random() * 2 ** 32) | 0;
+const INITIAL_ITEMS = 4096;
+const INITIAL_BYTES = 64 * 1024;
+const INITIAL_SLOTS = 64;
+/** The loops that use this take a few nanoseconds per item. */
+const ITEMS_PER_YIELD = 16 * 1024;
+/** Longer terms are compared by a native call. */
+const SHORT_TERM_BYTES = 64;
+
+/** In the sequence of words, these stand for an unused position and for the start of a field. */
+const GAP = 0xffff_ffff;
+const RESTART = 0xffff_fffe;
+
+function withRoom(array: Uint32Array, length: number): Uint32Array {
+  if (length <= array.length) return array;
+  const larger = new Uint32Array(length + (length >>> 1));
+  larger.set(array);
+  return larger;
+}
+
+/** To add a term, call `begin`, `append` and `add`. `reserve` must have made room for it. */
+export class TermTable {
+  /** The number of terms. They are numbered from 0, in the order in which they were first added. */
+  size = 0;
+  /** The terms, and after them the current one. */
+  #bytes = Buffer.allocUnsafeSlow(INITIAL_BYTES);
+  #ends: Uint32Array = new Uint32Array(INITIAL_ITEMS);
+  #hashes: Uint32Array = new Uint32Array(INITIAL_ITEMS);
+  #frequencies: Uint32Array = new Uint32Array(INITIAL_ITEMS);
+  /** A term's number plus 1, or 0 if the slot is free. Only the first `#mask + 1` are in use. */
+  #slots: Uint32Array = new Uint32Array(2 * INITIAL_ITEMS);
+  #mask = INITIAL_SLOTS - 1;
+  /** The term at each position. */
+  #sequence: Uint32Array = new Uint32Array(INITIAL_ITEMS);
+  #sequenceLength = 0;
+  #positionCount = 0;
+  /** The end of the current term, and its hash so far. */
+  #end = 0;
+  #hash = 0;
+
+  /** Empties the table. Returns false instead if it has grown too large to be worth keeping. */
+  recycle(): boolean {
+    if (this.#bytes.length > INITIAL_BYTES || this.#sequence.length > 4 * INITIAL_ITEMS)
+      return false;
+    if (this.#ends.length > 4 * INITIAL_ITEMS) return false;
+    this.#mask = INITIAL_SLOTS - 1;
+    this.#slots.fill(0, 0, INITIAL_SLOTS);
+    this.size = this.#sequenceLength = this.#positionCount = this.#end = 0;
+    return true;
+  }
+
+  /** Makes room for this many more terms and positions, with this many bytes after their headers. */
+  *reserve(terms: number, bytes: number): Steps {
+    const neededBytes = this.#end + bytes + (terms + 1) * TERM_HEADER_BYTES;
+    if (neededBytes > this.#bytes.length) {
+      const larger = Buffer.allocUnsafeSlow(neededBytes + (neededBytes >>> 1));
+      this.#bytes.copy(larger, 0, 0, this.#end);
+      this.#bytes = larger;
+    }
+    const size = this.size + terms;
+    this.#ends = withRoom(this.#ends, size);
+    this.#hashes = withRoom(this.#hashes, size);
+    this.#frequencies = withRoom(this.#frequencies, size);
+    this.#sequence = withRoom(this.#sequence, this.#sequenceLength + terms);
+    let count = this.#mask + 1;
+    if (4 * size <= 3 * count) return;
+
+    while (4 * size > 3 * count) count *= 2;
+    if (count > this.#slots.length) this.#slots = new Uint32Array(count);
+    else this.#slots.fill(0, 0, count);
+    this.#mask = count - 1;
+    for (let term = 0; term < this.size; term++) {
+      let slot = this.#hashes[term]! & this.#mask;
+      while (this.#slots[slot] !== 0) slot = (slot + 1) & this.#mask;
+      this.#slots[slot] = term + 1;
+      if ((term + 1) % ITEMS_PER_YIELD === 0) yield;
+    }
+  }
+
+  /** Starts the current term, and discards one that has not been added. */
+  begin(ordinal: number, kind: number): void {
+    const start = this.#startOf(this.size);
+    this.#bytes[start] = ordinal;
+    this.#bytes[start + 1] = kind;
+    this.#end = start + TERM_HEADER_BYTES;
+    this.#hash = Math.imul(SEED ^ ((ordinal << 8) | kind), 0x5bd1_e995);
+  }
+
+  append(text: ByteKey, start: number, end: number): void {
+    const bytes = this.#bytes;
+    let at = this.#end;
+    let hash = this.#hash;
+    for (let i = start; i < end; i++) {
+      const byte = text.charCodeAt(i);
+      bytes[at++] = byte;
+      hash = Math.imul(hash ^ byte, 0x5bd1_e995);
+      hash ^= hash >>> 15;
+    }
+    this.#end = at;
+    this.#hash = hash;
+  }
+
+  /** Counts occurrences of the current term, and returns its number. */
+  add(frequency: number): number {
+    const hash = this.#hash >>> 0;
+    let slot = hash & this.#mask;
+    for (; this.#slots[slot] !== 0; slot = (slot + 1) & this.#mask) {
+      const term = this.#slots[slot]! - 1;
+      if (this.#hashes[term] !== hash || !this.#isCurrent(term)) continue;
+      this.#frequencies[term]! += frequency;
+      return term;
+    }
+    const term = this.size++;
+    this.#slots[slot] = this.size;
+    this.#ends[term] = this.#end;
+    this.#hashes[term] = hash;
+    this.#frequencies[term] = frequency;
+    return term;
+  }
+
+  /** Adds the current term at the next position. */
+  addWord(): void {
+    this.#sequence[this.#sequenceLength++] = this.add(1);
+    this.#positionCount++;
+  }
+
+  /** Leaves out a position, or with `isNewField` goes back to 0. Needs the room of one term. */
+  startValue(isNewField: boolean): void {
+    this.#sequence[this.#sequenceLength++] = isNewField ? RESTART : GAP;
+  }
+
+  /** The number of calls of `addWord`. */
+  get wordCount(): number {
+    return this.#positionCount;
+  }
+
+  /**
+   * Returns a term without its header, or null if that is longer than `maxBytes`.
+   *
+   * @param term - `size` stands for the current term.
+   */
+  textOf(term: number, maxBytes: number): ByteKey | null {
+    const start = this.#startOf(term) + TERM_HEADER_BYTES;
+    const end = term === this.size ? this.#end : this.#ends[term]!;
+    return end - start > maxBytes ? null : getLatin1(this.#bytes, start, end);
+  }
+
+  frequencyOf(term: number): number {
+    return this.#frequencies[term]!;
+  }
+
+  /** Returns a copy of the contents, in one allocation. */
+  *finish(): Steps<DocumentTerms> {
+    const { size } = this;
+    const byteCount = this.#startOf(size);
+    const numberCount = 3 * size + this.#positionCount;
+    const buffer = new ArrayBuffer(4 * numberCount + byteCount);
+    const termEnds = new Uint32Array(buffer, 0, size);
+    const frequencies = new Uint32Array(buffer, 4 * size, size);
+    const positionEnds = new Uint32Array(buffer, 8 * size, size);
+    const positions = new Uint32Array(buffer, 12 * size, this.#positionCount);
+    const termBytes = new Uint8Array(buffer, 4 * numberCount, byteCount);
+    this.#bytes.copy(termBytes, 0, 0, byteCount);
+
+    // A counting sort. `positionEnds` first holds where each term's positions start.
+    for (let term = 0, start = 0; term < size; term++) {
+      termEnds[term] = this.#ends[term]!;
+      frequencies[term] = this.#frequencies[term]!;
+      positionEnds[term] = start;
+      if (termBytes[this.#startOf(term) + 1] === TERM_KINDS.word) start += frequencies[term]!;
+      if ((term + 1) % ITEMS_PER_YIELD === 0) yield;
+    }
+    for (let i = 0, position = 0; i < this.#sequenceLength; i++) {
+      const term = this.#sequence[i]!;
+      if (term < RESTART) positions[positionEnds[term]!++] = position;
+      position = term === RESTART ? 0 : position + 1;
+      if ((i + 1) % ITEMS_PER_YIELD === 0) yield;
+    }
+    return { termBytes, termEnds, frequencies, positions, positionEnds };
+  }
+
+  #startOf(term: number): number {
+    return term === 0 ? 0 : this.#ends[term - 1]!;
+  }
+
+  #isCurrent(term: number): boolean {
+    const bytes = this.#bytes;
+    const start = this.#startOf(term);
+    const current = this.#startOf(this.size);
+    const length = this.#end - current;
+    if (this.#ends[term]! - start !== length) return false;
+    if (length > SHORT_TERM_BYTES)
+      return bytes.compare(bytes, start, start + length, current, this.#end) === 0;
+    for (let i = 0; i < length; i++) if (bytes[start + i] !== bytes[current + i]) return false;
+    return true;
+  }
+}
