@@ -23,7 +23,7 @@ import type { ListedExpiries } from './expiry-filter.js';
 import type { Absence, SourceKey } from './handler/source.js';
 import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './participant/intent.js';
 import type { Request } from './request.js';
-import type { SearchResult } from './search/types.js';
+import type { SearchResult, TextStatistics, Window } from './search/types.js';
 import type { HistoryPage, HistoryQuery } from './watch/records.js';
 import type { SelectorId } from './watch/selector.js';
 
@@ -240,7 +240,15 @@ export type Operation =
   /** Reads events, and a page of the initial state if some is left. Only the latter waits for locks. */
   | { readonly kind: 'watch-read'; readonly query: HistoryQuery; readonly buckets: BucketRange }
   /** `args` are those of FT.SEARCH after the index's name. The sender has checked them. */
-  | ({ readonly kind: 'search'; readonly args: readonly Uint8Array[] } & IndexRead)
+  | ({
+      readonly kind: 'search';
+      readonly args: readonly Uint8Array[];
+      readonly window: Window;
+      /** The sums of all shards, or null if the shard's own will do. */
+      readonly statistics: TextStatistics | null;
+    } & IndexRead)
+  /** Counts what the scores of a search depend on. `args` are as above. */
+  | ({ readonly kind: 'index-statistics'; readonly args: readonly Uint8Array[] } & IndexRead)
   /** Counts the documents exactly, for FT.INFO. */
   | ({ readonly kind: 'index-info' } & IndexRead)
   /** Lists up to `limit` indexed documents, for FT.DROPINDEX with DD. */
@@ -297,6 +305,7 @@ export interface OperationResults {
   /** Null if events after the requested position may be missing. */
   'watch-read': HistoryPage | null;
   search: IndexOutcome<SearchResult>;
+  'index-statistics': IndexOutcome<TextStatistics>;
   /** With `not-ready`, `documents` is an upper bound, since some clients name new keys after it. */
   'index-info': IndexOutcome<
     IndexStats & {
@@ -312,6 +321,8 @@ export interface OperationResults {
 }
 
 export type OperationKind = Operation['kind'];
+/** The operations that read a secondary index. */
+export type IndexOperation = Extract<Operation, IndexRead>;
 export type OperationOf<Kind extends OperationKind> = Extract<Operation, { kind: Kind }>;
 
 /** Whether each kind is evaluated by the leader, like a write. */
@@ -332,6 +343,7 @@ const IS_WRITE = {
   'watch-register': true,
   'watch-read': false,
   search: false,
+  'index-statistics': false,
   'index-info': false,
   'index-keys': false,
 } as const satisfies Record<OperationKind, boolean>;
@@ -343,6 +355,15 @@ export type ShardWork = Request | Operation;
 
 export const isRequest = (work: ShardWork): work is Request =>
   work.kind === 'command' || work.kind === 'batch' || work.kind === 'once' || work.kind === 'group';
+
+export const isIndexOperation = (work: ShardWork): work is IndexOperation =>
+  'catalogRevision' in work;
+
+/** Whether the work's buckets must be exactly one shard's, so that its answer is one snapshot of that shard. */
+export const needsWholeShard = (
+  work: ShardWork,
+): work is Exclude<IndexOperation, { kind: 'index-keys' }> =>
+  isIndexOperation(work) && work.kind !== 'index-keys';
 
 /** Whether the work is an operation of a cross-shard transaction. */
 export const isTxnOperation = ({ kind }: ShardWork): boolean =>

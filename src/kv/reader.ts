@@ -30,6 +30,7 @@ import { MAX_ABANDONED_LOADS } from './loading/loader.js';
 import {
   bucketRange,
   completed,
+  isIndexOperation,
   isRequest,
   type OperationOf,
   type ReadItemResult,
@@ -41,7 +42,7 @@ import { readItems } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
 import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './scan.js';
-import type { IndexOperation, ShardSearches } from './search/query/shard-searches.js';
+import type { ShardSearches } from './search/query/shard-searches.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 const TIMED_OUT = new RkvError('TIMEOUT', 'the data could not be read before the deadline');
@@ -61,9 +62,6 @@ const isRangeRead = (work: ShardWork): work is RangeRead =>
       work.kind === 'walk-keys' ||
       work.kind === 'count-keys' ||
       work.kind === 'watch-read';
-
-const isIndexOperation = (work: ShardWork): work is IndexOperation =>
-  work.kind === 'search' || work.kind === 'index-info' || work.kind === 'index-keys';
 
 /** A transaction scans under its own locks, and events are recorded only once they are resolved. */
 const waitsForLocks = (read: RangeRead): boolean =>

@@ -29,7 +29,13 @@ import { unreachable } from '../../common/assert.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase, type PhaseTimes } from '../../common/trace.js';
-import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/operation.js';
+import {
+  bucketRange,
+  isRequest,
+  isWriteWork,
+  needsWholeShard,
+  type ShardWork,
+} from '../../kv/operation.js';
 import {
   BUSY_AFTER_MS,
   type Completed,
@@ -291,7 +297,7 @@ export class ShardRequest {
   #spansShards({ group, range: owned }: ShardRoute): boolean {
     const { routing } = this.#context;
     const { work } = this.#routed;
-    if (work.kind === 'search' || work.kind === 'index-info')
+    if (needsWholeShard(work))
       return work.buckets.first !== owned.first || work.buckets.last !== owned.last;
     const range = bucketRange(work);
     if (range !== undefined)

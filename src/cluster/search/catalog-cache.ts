@@ -56,6 +56,11 @@ export class CatalogCache {
     this.#version = version;
   }
 
+  /** This node's view, which may lag. */
+  get knownClusterVersion(): number {
+    return this.#version.known();
+  }
+
   /** True if the cluster's version allows indexes. If false, `fetchClusterVersion` decides. */
   get isKnownToBeEnabled(): boolean {
     return this.#version.known() >= SEARCH_CLUSTER_VERSION;

@@ -5,7 +5,7 @@ import { unreachable } from '../../common/assert.js';
 import { fromByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import type { IndexOutcome, OperationOf, OperationResults } from '../../kv/operation.js';
+import type { IndexOperation, IndexOutcome, OperationResults } from '../../kv/operation.js';
 import type { Completed } from '../../kv/routing.js';
 import { QUERY_CANCELED } from '../../kv/search/query/search-scheduler.js';
 import type { BucketRange } from '../../shard/descriptor.js';
@@ -19,7 +19,6 @@ import type { Routed } from '../router/types.js';
 import type { QueryCancellation } from './cancellation.js';
 import { type CatalogCache, isListed } from './catalog-cache.js';
 
-type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>;
 type ValueOf<Op extends IndexOperation> = Extract<
   OperationResults[Op['kind']],
   { outcome: 'ok' }

@@ -8,9 +8,8 @@
  * @see docs/internals/indexes.md
  */
 
-import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
-import { MAX_REPLY_BYTES } from '../../api/limits.js';
-import { errorReply, OK, type Reply, replyBytes, setReply } from '../../api/reply.js';
+import { BLOCK_INDEX_CLUSTER_VERSION, SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { errorReply, OK, type Reply, setReply } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import type { IndexStats } from '../../api/search.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
@@ -27,13 +26,11 @@ import {
   NO_INDEX_TO_DROP,
 } from '../../kv/commands/search.js';
 import { CommandError } from '../../kv/handler/errors.js';
-import type { OperationOf } from '../../kv/operation.js';
 import { type CommandRequest, commandsOf, isImportBatch, type Request } from '../../kv/request.js';
 import { schemaOf } from '../../kv/search/language/definition.js';
 import { parseSearch } from '../../kv/search/language/search-args.js';
-import { mergeResults } from '../../kv/search/query/merge.js';
-import { infoReply, searchReply } from '../../kv/search/query/replies.js';
-import type { Search, SearchResult } from '../../kv/search/types.js';
+import { infoReply } from '../../kv/search/query/replies.js';
+import type { Search } from '../../kv/search/types.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';
@@ -41,6 +38,7 @@ import type { CatalogVersion } from './catalog-cache.js';
 import { dropIndex } from './drop-index.js';
 import { IndexReader, type IndexReaderDeps, isRestart, type Restart } from './index-reader.js';
 import { SearchLimits, withTimeout } from './search-limits.js';
+import { runSearch } from './search-rounds.js';
 
 interface Deps extends IndexReaderDeps {
   readonly router: Router;
@@ -59,13 +57,12 @@ interface Target {
 /** Sends a query that has been checked to the shards. */
 type Query = (routed: Routed) => Promise<Reply | Restart>;
 
-/** Up to these sizes, parsing a query and merging results run at once. Larger ones wait for the scheduler. */
+/** A query up to this size is parsed at once. A larger one waits for the scheduler. */
 const MAX_UNSCHEDULED_QUERY_BYTES = 2 * 1024;
-const MAX_UNSCHEDULED_RESULT_BYTES = 64 * 1024;
 
-const REPLY_TOO_LARGE = errorReply(
-  'REPLY_TOO_LARGE',
-  `ERR the reply would exceed ${MAX_REPLY_BYTES} bytes; request fewer results with LIMIT, or fewer fields with RETURN`,
+const UPGRADING = new RkvError(
+  'NOT_READY',
+  'search is paused until all nodes have been upgraded, and the indexes have been filled again; retry later',
 );
 
 const DROP_IN_OTHER_DATABASE = errorReply(
@@ -114,26 +111,6 @@ const sumStats = (parts: readonly IndexStats[]): IndexStats =>
     readyBuckets: a.readyBuckets + b.readyBuckets,
     pendingKeys: a.pendingKeys + b.pendingKeys,
   }));
-
-/** The heap that a hit or one of its fields takes, without its bytes. */
-const OBJECT_BYTES = 96;
-
-/** Estimates the memory of a result. It is more than the size of its reply. */
-function resultBytes({ hits }: SearchResult): number {
-  let bytes = 0;
-  for (const { key, sortKey, fields } of hits) {
-    bytes += OBJECT_BYTES + key.length + (typeof sortKey === 'string' ? sortKey.length : 0);
-    for (const field of fields) bytes += OBJECT_BYTES + field.length;
-  }
-  return bytes;
-}
-
-function mergedReply(search: Search, parts: readonly SearchResult[]): Reply {
-  const merged = mergeResults(search, parts);
-  let bytes = 0;
-  for (const { key, fields } of merged.hits) bytes += replyBytes([key, fields]);
-  return bytes > MAX_REPLY_BYTES ? REPLY_TOO_LARGE : searchReply(search, merged);
-}
 
 export class SearchRouter implements Router {
   readonly #deps: Deps;
@@ -188,6 +165,16 @@ export class SearchRouter implements Router {
     throw new CommandError(`ERR ${message}`, 'CONFLICT');
   }
 
+  /**
+   * Throws `NOT_READY` during the upgrade from a release with another format of indexes. Its nodes split
+   * text differently, so their parts of an answer must not be merged with this build's.
+   */
+  async #requireBuiltIndexes(routed: Routed): Promise<void> {
+    const { catalog } = this.#deps;
+    if (catalog.knownClusterVersion >= BLOCK_INDEX_CLUSTER_VERSION) return;
+    if ((await catalog.fetchClusterVersion(routed)) < BLOCK_INDEX_CLUSTER_VERSION) throw UPGRADING;
+  }
+
   /** Sends a request whose commands have handlers to the catalog's shard. */
   async #forward(routed: Routed): Promise<RoutedResponse> {
     const { router, catalog, onCatalogChanged } = this.#deps;
@@ -224,6 +211,7 @@ export class SearchRouter implements Router {
       if (denial.code === 'NOT_ALLOWED') routed.onAudit?.(name, true, 0);
       return denial;
     }
+    if (index !== undefined && withDocuments) await this.#requireBuiltIndexes(routed);
     const deps = { ...this.#deps, reader: this.#reader };
     const response = await dropIndex(deps, routed, arg(args, 0), index, withDocuments);
     if (response === OK) onCatalogChanged();
@@ -246,6 +234,7 @@ export class SearchRouter implements Router {
         command.bytes > MAX_UNSCHEDULED_QUERY_BYTES ? await scheduler.runTimed(prepare) : prepare();
       const { revision } = version;
       if (typeof query === 'function') {
+        await this.#requireBuiltIndexes(routed);
         const result = await query(routed);
         // A query that has waited may have seen keys that were written after a revocation.
         if (!isRestart(result)) return routed.authority?.recheck() ?? result;
@@ -292,20 +281,11 @@ export class SearchRouter implements Router {
     const { routing, scheduler } = this.#deps;
     const { user } = routed;
     const settings = withTimeout(routed, search.timeoutMs, routing.clock.monotonic());
-    const permit = await this.#limits.acquire(
-      index,
-      search.knn?.k ?? search.offset + search.limit,
-      settings,
-    );
+    const permit = await this.#limits.acquire(index, search.knn?.k ?? search.limit, settings);
     try {
-      const parts = await this.#reader.readAll<OperationOf<'search'>>(
-        (buckets) => ({ kind: 'search', index, catalogRevision, user, buckets, args }),
-        settings,
-        (part) => permit.hold(resultBytes(part)),
-      );
-      if (isRestart(parts)) return parts;
-      if (permit.bytes <= MAX_UNSCHEDULED_RESULT_BYTES) return mergedReply(search, parts);
-      return await scheduler.runTimed(() => mergedReply(search, parts));
+      const deps = { reader: this.#reader, routing, scheduler };
+      const request = { index, catalogRevision, user, args };
+      return await runSearch(deps, request, search, settings, permit.hold);
     } finally {
       permit.release();
     }

@@ -508,6 +508,7 @@ export class Evaluator {
       case 'count-keys':
       case 'watch-read':
       case 'search':
+      case 'index-statistics':
       case 'index-info':
       case 'index-keys':
         return refused('NOT_ALLOWED');

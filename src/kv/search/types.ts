@@ -6,8 +6,6 @@
  */
 
 import type { ByteKey } from '../../common/bytes.js';
-import type { Steps } from '../../common/steps.js';
-import type { Analysis, TermRange } from '../../storage/store/index/types.js';
 
 interface FieldBase {
   /** The field's position in `Schema.fields`. */
@@ -175,16 +173,36 @@ export interface Hit {
   readonly score: number;
   /** The value of `sortBy`. Null if there is no `sortBy`, or the document lacks the field. */
   readonly sortKey: number | ByteKey | null;
+  /** Decides between equal numbers in `sortKey`. See `ExactNumber`. */
+  readonly remainder: number;
   /** The distance for `knn`, or else null. */
   readonly distance: number | null;
   /** The returned names and values, alternating. */
   readonly fields: readonly Uint8Array[];
 }
 
+/** Which of its hits a shard returns: every `stride`-th of those with `from <= rank < to`. See `Pager`. */
+export interface Window {
+  readonly from: number;
+  readonly to: number;
+  readonly stride: number;
+  /** If false, the hits have no fields, and their documents are not read. */
+  readonly withContent: boolean;
+}
+
+/** What BM25 needs to know of an index for one query. All numbers add up across shards. */
+export interface TextStatistics {
+  readonly documents: number;
+  /** The sum of the documents' lengths. */
+  readonly length: number;
+  /** How many documents have each of `Plan.scoredTerms`. */
+  readonly documentsByTerm: readonly number[];
+}
+
 /** One shard's part of a search, or all parts merged. */
 export interface SearchResult {
   readonly total: number;
-  /** A shard returns every hit that could be on the merged page. */
+  /** In order. A shard returns those of a `Window`, and with KNN the nearest first. */
   readonly hits: readonly Hit[];
 }
 
@@ -192,82 +210,3 @@ export interface SearchResult {
 export type DocumentContent =
   | { readonly kind: 'json'; readonly text: Uint8Array }
   | { readonly kind: 'hash'; readonly fields: ReadonlyMap<ByteKey, Uint8Array> };
-
-/** All that a query must keep of a document to read it later. */
-export interface DocumentRef {
-  readonly bucket: number;
-  readonly key: ByteKey;
-  /** The checksum of the version that was indexed. */
-  readonly crc: number;
-}
-
-export interface IndexedDocument extends DocumentRef, Analysis {}
-
-/** A document satisfies a clause if it has a term in any of the ranges. */
-export type Clause = readonly TermRange[];
-
-/**
- * Tests a document. It must take well under a millisecond, or else return the steps that finish its work.
- * Those end before the next document is visited.
- */
-export type Visit = (document: IndexedDocument) => Steps | undefined;
-
-/** A page of results whose order the index has too. */
-export interface Page {
-  /** How many hits it needs. */
-  readonly size: number;
-  /** The term that all matches have, or undefined if every document matches. */
-  readonly clause: Clause | undefined;
-  /** Null sorts by key. */
-  readonly sortField: NumericField | null;
-  readonly isDescending: boolean;
-  /** The page's last match among the documents visited so far. Undefined until the page is full. */
-  last(): Pick<Hit, 'key' | 'sortKey'> | undefined;
-}
-
-/** Answers a query with an exact condition and many matches, without visiting them all. */
-export interface BroadSource {
-  /**
-   * Each document that satisfies the clause is either counted in the result, or visited once.
-   *
-   * @param clause - A single term, or undefined for all documents.
-   */
-  countOrVisit(clause: Clause | undefined, visit: Visit): Promise<number>;
-  /** Visits every document that could be on the page, and others, once. Returns false if it gives up. */
-  scanPage(page: Page, matches: number, visit: Visit): Promise<boolean>;
-}
-
-/**
- * One index in one shard, at one instant. It holds the documents that are alive and were analyzed
- * without a failure. Every method throws an `RkvError` once the query is out of time or memory.
- */
-export interface IndexSource {
-  /** Null at first (see `scan`), and also if too many documents may have expired. */
-  readonly broad: BroadSource | null;
-  /**
-   * Visits every document that satisfies all clauses, once and in any order. It may visit others too,
-   * so `visit` must test each. Without clauses it visits all documents.
-   *
-   * @param page - Given if the query could use `broad` instead. If that would be cheaper, `scan` throws
-   *   before it visits anything, and the query is run again on a new source.
-   */
-  scan(clauses: readonly Clause[], visit: Visit, page?: Page): Promise<void>;
-  /** The number of documents that satisfy the clause. It costs a read of the clause's postings. */
-  count(clause: Clause): Promise<number>;
-  /** The number of documents, and the sum of their lengths. */
-  totals(): Promise<{ readonly documents: number; readonly length: number }>;
-  /**
-   * Reads documents that `scan` has visited, and calls `visit` for each, in order.
-   *
-   * @param hashFields - The fields to read of a hash, or null for all.
-   */
-  read(
-    documents: readonly DocumentRef[],
-    hashFields: readonly ByteKey[] | null,
-    visit: (content: DocumentContent, position: number) => Steps | undefined,
-  ): Promise<void>;
-  /** Counts memory against the query's budget, or frees it if `bytes` is negative. */
-  charge(bytes: number): void;
-  /** Runs long work in time slices. */
-  run<T>(steps: Steps<T>): Promise<T>;
-}

@@ -23,15 +23,15 @@ export class Work {
 export const startSteps = (steps: Steps): Steps | undefined =>
   steps.next().done ? undefined : steps;
 
-/** Sorts byte strings with a merge sort. May reorder `items`. */
-export function* sortInSteps(items: string[]): Steps<string[]> {
-  if (items.length <= ITEMS_PER_STEP) return items.length > 1 ? items.sort() : items;
+/** A merge sort. May reorder `items`. */
+export function* sortInSteps<T>(items: T[], order: (a: T, b: T) => number): Steps<T[]> {
+  if (items.length <= ITEMS_PER_STEP) return items.sort(order);
   const half = items.length >>> 1;
-  const left = yield* sortInSteps(items.slice(0, half));
+  const left = yield* sortInSteps(items.slice(0, half), order);
   yield;
-  const right = yield* sortInSteps(items.slice(half));
+  const right = yield* sortInSteps(items.slice(half), order);
   for (let i = 0, l = 0, r = 0; i < items.length; i++) {
-    const isLeft = r === right.length || (l < left.length && left[l]! <= right[r]!);
+    const isLeft = r === right.length || (l < left.length && order(left[l]!, right[r]!) <= 0);
     items[i] = isLeft ? left[l++]! : right[r++]!;
     if (i % ITEMS_PER_STEP === 0) yield;
   }

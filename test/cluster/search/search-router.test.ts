@@ -12,7 +12,7 @@ import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
 import { SearchRouter } from '../../../src/cluster/search/search-router.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
-import type { IndexOutcome, OperationOf } from '../../../src/kv/operation.js';
+import type { IndexOperation, IndexOutcome } from '../../../src/kv/operation.js';
 import { batchRequest, commandRequest, type Request } from '../../../src/kv/request.js';
 import { CATALOG_KEY } from '../../../src/kv/search/catalog.js';
 import { MemoryBudget } from '../../../src/memory/budget.js';
@@ -22,7 +22,7 @@ import { epoch, groupId, nodeId } from '../../../src/shard/ids.js';
 import { command, MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 import { manualClock } from '../../support/manual-clock.js';
 
-type Work = OperationOf<'search' | 'index-info' | 'index-keys'>;
+type Work = IndexOperation;
 type Answer = ShardResponse | Promise<ShardResponse>;
 
 const CREATE = 'FT.CREATE orders PREFIX 1 order: SCHEMA status TAG';
@@ -41,7 +41,7 @@ const ok = (value: unknown) => answer({ outcome: 'ok', value });
 const NOT_READY = answer({ outcome: 'not-ready', stats: FILLING });
 const handover = (reason: string) => ({ kind: 'handover', reason }) as ShardResponse;
 const found = (key: string, ...fields: Uint8Array[]) =>
-  ok({ total: 1, hits: [{ key, score: 0, sortKey: null, distance: null, fields }] });
+  ok({ total: 1, hits: [{ key, score: 0, sortKey: null, remainder: 0, distance: null, fields }] });
 const parse = (line: string) => command(...(line.split(' ') as [string]));
 
 function setup(memory = new MemoryBudget()) {
@@ -49,7 +49,7 @@ function setup(memory = new MemoryBudget()) {
   const keyspace = new MemoryKeyspace();
   const state = {
     firstBuckets: [0, 128],
-    version: 14,
+    version: 15,
     requests: [] as Routed[],
     sent: [] as Routed<Work>[],
     canceled: [] as [node: number, queryId: string][],
@@ -230,6 +230,26 @@ describe('a search', () => {
       return handover('spans-shards');
     };
     expect(await run(SEARCH)).toEqual([1, 'up-to-255']);
+  });
+
+  it('sends the sums of the statistics to all shards, but only to rank words', async () => {
+    const { run, state, elsewhere } = setup();
+    elsewhere('FT.CREATE texts SCHEMA body TEXT');
+    await run(SEARCH);
+    const { shard } = state;
+    const own = { documents: 2, length: 5, documentsByTerm: [1, 0] };
+    state.shard = (work) => (work.kind === 'index-statistics' ? ok(own) : shard(work));
+    const statisticsOf = async (query: string) => {
+      state.sent = [];
+      await run(`FT.SEARCH texts ${query}`);
+      return state.sent.flatMap(({ work }) => (work.kind === 'search' ? [work.statistics] : []));
+    };
+    const sum = { documents: 4, length: 10, documentsByTerm: [2, 0] };
+    expect(await statisticsOf('fox')).toEqual([sum, sum]);
+    for (const query of ['fox SORTBY body', 'fox LIMIT 0 0', '-fox'])
+      expect(await statisticsOf(query)).toEqual([null, null]);
+    state.firstBuckets = [0];
+    expect(await statisticsOf('fox')).toEqual([null]);
   });
 
   it('asks a shard again that has met locks', async () => {
@@ -421,4 +441,15 @@ it('sends nothing below cluster version 14', async () => {
   expect(await run(SEARCH)).toBe('-orders: no such index');
   expect(await run('FT.DROPINDEX orders DD')).toBe('-Unknown Index name');
   expect([...state.requests, ...state.sent]).toEqual([]);
+});
+
+it('reads no index while the cluster has nodes with the earlier format', async () => {
+  const { run, state } = setup();
+  state.version = 14;
+  for (const line of [SEARCH, 'FT.INFO orders', 'FT.DROPINDEX orders DD'])
+    expect(await run(line)).toMatch(
+      /^NOT_READY search is paused until all nodes have been upgraded/,
+    );
+  expect(state.sent).toEqual([]);
+  expect(await run('FT.DROPINDEX orders')).toBe('OK');
 });

@@ -1,21 +1,23 @@
 /** An index in memory, for testing analysis and queries without a store. */
 
-import { expect } from 'vitest';
-import { MAX_SEARCH_MEMORY_BYTES, MAX_TERM_BYTES } from '../../../src/api/search.js';
+import { MAX_SEARCH_MEMORY_BYTES } from '../../../src/api/search.js';
 import { type ByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { runToEnd, type Steps } from '../../../src/common/steps.js';
 import { UNMETERED } from '../../../src/kv/json/node.js';
 import { parseJson } from '../../../src/kv/json/parse.js';
 import { analyze } from '../../../src/kv/search/indexing/analyze.js';
 import { parseSchema } from '../../../src/kv/search/language/schema.js';
-import type {
-  Clause,
-  DocumentContent,
-  DocumentRef,
-  IndexedDocument,
-  IndexSource,
-  Schema,
-} from '../../../src/kv/search/types.js';
+import { readStatistics } from '../../../src/kv/search/query/collect.js';
+import type { Budget } from '../../../src/kv/search/query/collector.js';
+import { executeSearch } from '../../../src/kv/search/query/execute.js';
+import { Pager } from '../../../src/kv/search/query/pager.js';
+import { sumStatistics } from '../../../src/kv/search/query/scores.js';
+import type { IndexSource } from '../../../src/kv/search/query/source.js';
+import type { DocumentContent, Schema, Search } from '../../../src/kv/search/types.js';
+import { memoryRun } from '../../../src/storage/store/index/run/builder.js';
+import type { BlockLimits } from '../../../src/storage/store/index/run/header.js';
+import type { RunView } from '../../../src/storage/store/index/run/run-view.js';
+import type { AnalyzedDocument, DocumentRef } from '../../../src/storage/store/index/run/types.js';
 
 export type HashFields = Readonly<Record<string, string | Uint8Array>>;
 
@@ -36,57 +38,57 @@ export const json = (value: unknown): DocumentContent => ({
   text: parseJson(Buffer.from(JSON.stringify(value)), UNMETERED),
 });
 
-const satisfies = ({ terms }: IndexedDocument, clause: Clause): boolean =>
-  clause.some(([from, to]) => terms.some((term) => from <= term && term < to));
+const TINY_BLOCKS = { columnDocuments: 3, tableEntries: 2, pageBytes: 16 };
+const META = { revision: 1, crc: 0, expiresAt: null, tree: null } as AnalyzedDocument['meta'];
 
-/** Visits only the documents that satisfy all clauses, so that a wrong plan loses matches. */
-export class MemoryIndex implements IndexSource {
-  readonly broad = null;
+/** Deals the documents out to some runs. Each run also has deleted copies of the next one's documents. */
+export class MemoryIndex implements IndexSource, Budget {
+  readonly budget = this;
   readonly schema: Schema;
   readonly failures = new Map<ByteKey, string>();
   /** Counts what queries have done. */
-  readonly used = { visits: 0, reads: 0, statistics: 0, yields: 0, bytes: 0 };
+  readonly used = { reads: 0, yields: 0, bytes: 0 };
   /** A query fails after this many yields, as it would at its deadline. */
   maxYields = Infinity;
-  readonly #documents = new Map<ByteKey, IndexedDocument & { content: DocumentContent }>();
+  readonly #contents: ReadonlyMap<ByteKey, DocumentContent>;
+  readonly #runs: RunView[] = [];
 
-  constructor(schema: Schema, documents: Iterable<readonly [string, DocumentContent]>) {
+  constructor(
+    schema: Schema,
+    documents: Iterable<readonly [string, DocumentContent]>,
+    runCount = 2,
+    limits: BlockLimits = TINY_BLOCKS,
+  ) {
     this.schema = schema;
-    for (const [key, content] of documents) {
-      const analysis = runToEnd(analyze(schema, content));
-      if ('failure' in analysis) {
-        this.failures.set(key, analysis.failure);
-        continue;
-      }
-      const isValid = (term: ByteKey, i: number) =>
-        term.length <= MAX_TERM_BYTES && (i === 0 || analysis.terms[i - 1]! < term);
-      expect(analysis.terms.every(isValid), 'terms are short, sorted and distinct').toBe(true);
-      // In a stored row, the data can start at any offset.
-      const data = Buffer.concat([Buffer.of(0), analysis.data]).subarray(1);
-      this.#documents.set(key, { ...analysis, data, bucket: 0, key, crc: 0, content });
+    this.#contents = new Map(documents);
+    const analyzed = [...this.#contents.keys()].sort().map((key) => {
+      const analysis = runToEnd(analyze(schema, key, this.#contents.get(key)!));
+      if (analysis !== null && 'failure' in analysis) this.failures.set(key, analysis.failure);
+      return { bucket: 0, key, meta: META, analysis };
+    });
+    for (let run = 0; run < Math.min(runCount, analyzed.length); run++) {
+      const ranks = [...analyzed.keys()].filter(
+        (rank) => rank % runCount === run || rank % (2 * runCount) === (run + 1) % runCount,
+      );
+      const deleted = [...ranks.keys()].filter((doc) => ranks[doc]! % runCount !== run);
+      this.#runs.push(
+        runToEnd(
+          memoryRun(
+            ranks.map((rank) => analyzed[rank]!),
+            limits,
+          ),
+        ).without(deleted),
+      );
     }
   }
 
-  async scan(clauses: readonly Clause[], visit: (document: IndexedDocument) => Steps | undefined) {
-    for (const document of this.#documents.values()) {
-      if (!clauses.every((clause) => satisfies(document, clause))) continue;
-      this.used.visits++;
-      const steps = visit(document);
-      if (steps) await this.run(steps);
-    }
+  /** Each query calls this once, and starts with all of its memory. */
+  async runs() {
+    this.used.bytes = 0;
+    return this.#runs;
   }
 
-  async count(clause: Clause) {
-    this.used.statistics++;
-    return [...this.#documents.values()].filter((document) => satisfies(document, clause)).length;
-  }
-
-  async totals() {
-    this.used.statistics++;
-    let length = 0;
-    for (const document of this.#documents.values()) length += document.length;
-    return { documents: this.#documents.size, length };
-  }
+  checkExpiry(): void {}
 
   async read(
     documents: readonly DocumentRef[],
@@ -95,7 +97,7 @@ export class MemoryIndex implements IndexSource {
   ) {
     for (const [position, { key }] of documents.entries()) {
       this.used.reads++;
-      let { content } = this.#documents.get(key)!;
+      let content = this.#contents.get(key)!;
       if (content.kind === 'hash' && hashFields !== null) {
         const fields = [...content.fields].filter(([name]) => hashFields.includes(name));
         content = { kind: 'hash', fields: new Map(fields) };
@@ -116,5 +118,41 @@ export class MemoryIndex implements IndexSource {
       if (step.done) return step.value;
       if (++this.used.yields > this.maxYields) throw new Error('out of time');
     }
+  }
+}
+
+/**
+ * Runs a search on shards of equal size, in the rounds that a node would use.
+ *
+ * @param shardsIn - The shards, which may change from round to round.
+ */
+export async function searchShards(
+  search: Search,
+  shardsIn: (round: number) => readonly MemoryIndex[],
+) {
+  const first = shardsIn(0);
+  const statistics = sumStatistics(
+    await Promise.all(first.map((shard) => readStatistics(shard, shard.schema, search))),
+  );
+  const pager = new Pager(
+    search,
+    first.map(() => 1 / first.length),
+  );
+  let shipped = 0;
+  for (let round = 0; ; round++) {
+    const parts = await Promise.all(
+      shardsIn(round).map((shard, i) =>
+        executeSearch(
+          shard,
+          shard.schema,
+          search,
+          pager.windows[i]!,
+          first.length > 1 ? statistics : null,
+        ),
+      ),
+    );
+    for (const { hits } of parts) shipped += hits.length;
+    const page = runToEnd(pager.advance(parts));
+    if (page !== null) return { ...page, rounds: round + 1, shipped };
   }
 }

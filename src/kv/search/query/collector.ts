@@ -7,7 +7,7 @@
 
 import type { ByteKey } from '../../../common/bytes.js';
 import type { Steps } from '../../../common/steps.js';
-import type { DocumentContent, NumericField, TagField } from '../types.js';
+import type { DocumentContent, Field, NumericField, TagField } from '../types.js';
 
 /** The time and memory of one query in one shard. The methods throw an `RkvError` once either is used up. */
 export interface Budget {
@@ -61,12 +61,14 @@ export interface Matches {
   select(positions: ArrayLike<number>): Matches;
 }
 
-export interface Collector<Result> {
+export interface Collector<Result, Batch extends Matches = Matches> {
+  /** The fields whose columns it reads. Pending keys are analyzed only in these and in the query's. */
+  readonly fields: readonly Field[];
   readonly needsScores: boolean;
   /**
    * Receives each match once, in an order that differs between replicas. With KNN, it receives only the
    * shard's `k` nearest. It must do its work through `Budget.run`.
    */
-  visit(matches: Matches): Promise<void>;
+  visit(matches: Batch): Promise<void>;
   finish(): Promise<Result>;
 }

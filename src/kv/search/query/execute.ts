@@ -1,40 +1,40 @@
-/** Runs a search on one shard: finds the matches, keeps the best, and reads what it returns of them. */
+/** Runs FT.SEARCH on one shard: ranks the matches, and reads what it returns of those in a window. */
 
 import { MAX_REPLY_BYTES } from '../../../api/limits.js';
 import type { Steps } from '../../../common/steps.js';
-import { Row } from '../indexing/row.js';
-import type {
-  DocumentRef,
-  Hit,
-  IndexedDocument,
-  IndexSource,
-  Schema,
-  Search,
-  SearchResult,
-  VectorQuery,
-  Visit,
-} from '../types.js';
-import { ITEM_UNITS, startSteps, Work } from '../work.js';
-import { compileQuery } from './compile.js';
-import { type Condition, NO_MATCH } from './condition.js';
-import { byDistance, orderOf, type Rank, RESULTS_TOO_LARGE, rankBytes } from './merge.js';
-import { type Projection, planProjection } from './projection.js';
-import { TopK } from './top-k.js';
-import { vectorDistance } from './vector-distance.js';
+import type { DocumentRef } from '../../../storage/store/index/run/types.js';
+import type { Hit, Schema, Search, SearchResult, TextStatistics, Window } from '../types.js';
+import { sortInSteps, startSteps, Work } from '../work.js';
+import type { Batch } from './batch.js';
+import { collect } from './collect.js';
+import { needsScores, RESULTS_TOO_LARGE, rankBytes, selectionOrderOf } from './hits.js';
+import { forEachSortKey, isStringField, matchOrderOf } from './orders.js';
+import { hasEqualScores } from './plan.js';
+import { planProjection } from './projection.js';
+import { countOf, type Ranking, split } from './selection.js';
+import type { IndexSource } from './source.js';
+import { perform, type Task } from './task.js';
+import { TopMatches } from './top-matches.js';
 
-/** A match. It does not refer to its row, which can be large. */
-interface Match extends Rank, DocumentRef {
+/** A hit, and what is needed to fill in its fields. */
+interface Match {
+  readonly hit: { -readonly [Name in keyof Hit]: Hit[Name] } & { fields: Uint8Array[] };
+  readonly document: DocumentRef;
   /** One for each of the search's vector queries. */
   readonly distances: readonly (number | null)[];
 }
 
-const NO_DISTANCES: readonly never[] = [];
-/** The memory of the objects that make up a match and its hit. */
-const MATCH_OVERHEAD_BYTES = 192;
+/** Counts the bytes of the hits against the limit of a reply, and against the query's memory. */
+type Charge = (bytes: number) => void;
+
+/** The memory of the objects that make up a match, beyond its bytes in a reply. */
+const MATCH_OVERHEAD_BYTES = 128;
 
 /**
- * Returns the exact number of matches, and the hits that could be on the page after `mergeResults`.
+ * Returns the exact number of matches, and the hits of the window. It reads no other documents, except to
+ * compare sort keys that are too long for their column.
  *
+ * @param statistics - Those of all shards, or null if this is the only one.
  * @throws {CommandError} If the query or its results exceed a limit.
  * @throws {RkvError} Whatever the source throws.
  */
@@ -42,201 +42,109 @@ export async function executeSearch(
   source: IndexSource,
   schema: Schema,
   search: Search,
+  window: Window,
+  statistics: TextStatistics | null,
 ): Promise<SearchResult> {
-  const { knn, sortBy, limit } = search;
-  const work = new Work();
-  const isScored = limit > 0 && (search.withScores || (sortBy === null && knn === null));
-  const compiled = await run(source, compileQuery(schema, search.query, isScored, work));
-  const { condition, text, namedRanges } = compiled;
-  if (text.needsStatistics) await text.loadStatistics(source);
-
-  const vectors = knn === null ? namedRanges : [knn, ...namedRanges];
-  const scoreFactor = isScored ? schema.defaultScore : 0;
-  const newCollector = (of: Search) =>
-    new Collector(source, of, condition, vectors, scoreFactor, work);
-  const found = await findMatches(source, search, condition, newCollector);
-  const total = Math.min(found.total, knn?.k ?? Infinity);
-  const matches = await run(source, found.best.drain(work));
-  if (matches.length === 0) return { total, hits: [] };
-
-  const names = vectors.map(({ distanceName }) => distanceName);
-  const projection = await run(source, planProjection(schema, search, names, work));
-  return { total, hits: await readHits(source, matches, projection) };
-}
-
-/**
- * Most queries test every candidate. One whose postings alone decide what matches can do less, if the
- * index also has the order of its results:
- *
- * 1. It starts like any other. With few candidates, that is all.
- * 2. With many, `scan` throws, and the query starts over on a source that has `broad`.
- * 3. It counts the matches, and then looks for those of its page. See `broad-rows.ts`.
- * 4. If the page takes too long to find, it tests every candidate after all.
- */
-async function findMatches(
-  source: IndexSource,
-  search: Search,
-  { clauses, isExact }: Condition,
-  newCollector: (search: Search) => Collector,
-): Promise<Pick<Collector, 'total' | 'best'>> {
-  let collector = newCollector(search);
-  const order = isExact ? indexOrder(search) : undefined;
-  const page = order && {
-    ...order,
-    size: hitsNeeded(search),
-    clause: clauses[0],
-    last: () => collector.best.last,
-  };
-  const broad = page && source.broad;
-  if (page && broad) {
-    const counter = newCollector({ ...search, limit: 0 });
-    const total = (await broad.countOrVisit(page.clause, counter.visit)) + counter.total;
-    const { best, visit } = collector;
-    if (page.size === 0 || (await broad.scanPage(page, total, visit))) return { total, best };
-    source.charge(-best.items.reduce((bytes, match) => bytes + matchBytes(match), 0));
-    collector = newCollector(search);
-  }
-  if (clauses.every((clause) => clause.length > 0))
-    await source.scan(clauses, collector.visit, page);
-  return collector;
-}
-
-/** How to read the index in the order of the results, if all have the same score and that is possible. */
-function indexOrder({ knn, keys, sortBy, limit }: Search) {
-  if (knn !== null || keys !== null) return undefined;
-  if (sortBy === null || limit === 0) return { sortField: null, isDescending: false };
-  if (sortBy.kind !== 'field' || sortBy.field.type !== 'NUMERIC' || sortBy.field.isUnindexed)
-    return undefined;
-  return { sortField: sortBy.field, isDescending: sortBy.isDescending };
-}
-
-/** Most work ends within its first step, and then need not wait for a time slice. */
-function run<T>(source: IndexSource, steps: Steps<T>): T | Promise<T> {
-  const first = steps.next();
-  return first.done ? first.value : source.run(steps);
-}
-
-/** How many hits of one shard could be on the merged page. */
-function hitsNeeded({ knn, sortBy, offset, limit }: Search): number {
-  if (limit === 0) return 0;
-  if (knn === null) return offset + limit;
-  const isNearestFirst =
-    sortBy === null ||
-    (sortBy.kind === 'distance' && sortBy.name === knn.distanceName && !sortBy.isDescending);
-  // In any other order, the last of the `k` nearest documents could come first.
-  return isNearestFirst ? Math.min(knn.k, offset + limit) : knn.k;
-}
-
-/** Tests candidates, counts the matches, and keeps the best. */
-class Collector {
-  total = 0;
-  readonly best: TopK<Match>;
-  readonly #source: IndexSource;
-  readonly #search: Search;
-  readonly #condition: Condition;
-  /** The KNN query comes first, if there is one. */
-  readonly #vectors: readonly VectorQuery[];
-  readonly #scoreFactor: number;
-  readonly #work: Work;
-  readonly #keys: ReadonlySet<string> | null;
-
-  constructor(
-    source: IndexSource,
-    search: Search,
-    condition: Condition,
-    vectors: readonly VectorQuery[],
-    scoreFactor: number,
-    work: Work,
-  ) {
-    this.best = new TopK<Match>(hitsNeeded(search), search.knn ? byDistance : orderOf(search));
-    this.#source = source;
-    this.#search = search;
-    this.#condition = condition;
-    this.#vectors = vectors;
-    this.#scoreFactor = scoreFactor;
-    this.#work = work;
-    this.#keys = search.keys && new Set(search.keys);
-  }
-
-  readonly visit: Visit = (document) => startSteps(this.#test(document));
-
-  *#test(document: IndexedDocument): Steps {
-    const { bucket, key, crc } = document;
-    const { knn, limit } = this.#search;
-    if (this.#keys !== null && !this.#keys.has(key)) return;
-    const row = new Row(document);
-    const result = this.#condition.test(row);
-    const score = typeof result === 'number' ? result : yield* result;
-    if (score === NO_MATCH) return;
-
-    let distances: readonly (number | null)[] = NO_DISTANCES;
-    if (this.#vectors.length > 0) {
-      const found: (number | null)[] = [];
-      for (const vector of this.#vectors) {
-        if (this.#work.add(ITEM_UNITS + row.buffer.length)) yield;
-        found.push(vectorDistance(vector, row));
-      }
-      distances = found;
-    }
-    const distance = knn === null ? null : distances[0]!;
-    if (knn !== null && distance === null) return;
-    this.total++;
-    if (limit === 0) return;
-
-    const match: Match = {
-      bucket,
-      crc,
-      key,
-      score: this.#scoreFactor === 0 ? 0 : score * this.#scoreFactor,
-      sortKey: this.#sortKey(row, distances),
-      distance,
-      distances,
-    };
-    const dropped = this.best.add(match);
-    if (dropped !== match)
-      this.#source.charge(matchBytes(match) - (dropped ? matchBytes(dropped) : 0));
-  }
-
-  #sortKey(row: Row, distances: Match['distances']): Match['sortKey'] {
-    const { sortBy } = this.#search;
-    if (sortBy === null) return null;
-    if (sortBy.kind === 'field') return row.sortKey(sortBy.field);
-    const index = this.#vectors.findIndex(({ distanceName }) => distanceName === sortBy.name);
-    return distances[index] ?? null;
-  }
-}
-
-const matchBytes = (match: Match): number =>
-  MATCH_OVERHEAD_BYTES + rankBytes(match) + 8 * match.distances.length;
-
-async function readHits(
-  source: IndexSource,
-  matches: readonly Match[],
-  projection: Projection,
-): Promise<Hit[]> {
-  let bytes = 0;
-  const hits = matches.map(({ key, score, sortKey, distance }) => {
-    const hit = { key, score, sortKey, distance, fields: [] as Uint8Array[] };
-    bytes += rankBytes(hit);
-    return hit;
+  const { budget } = source;
+  const { query, sortBy } = search;
+  const order = matchOrderOf(schema, search);
+  const top = new TopMatches(budget, window.to, order, {
+    fields: sortBy?.kind === 'field' ? [sortBy.field] : [],
+    needsScores: needsScores(search) && (search.withScores || !hasEqualScores(query)),
+    isKnn: false,
   });
-  if (bytes > MAX_REPLY_BYTES) throw RESULTS_TOO_LARGE;
-  const charge = (more: number): void => {
+  const { total, ranking } = await collect(source, schema, search, statistics, top);
+
+  let bytes = 0;
+  const charge: Charge = (more) => {
     bytes += more;
     if (bytes > MAX_REPLY_BYTES) throw RESULTS_TOO_LARGE;
-    source.charge(more);
+    budget.charge(more);
   };
-  function* projectDistances(): Steps {
-    for (const [position, { distances }] of matches.entries())
-      yield* projection.project(null, distances, hits[position]!.fields, charge);
+  function* findMatches(): Task<Match[]> {
+    const [upToEnd] = yield* split(ranking, window.to);
+    const [, inWindow] = yield* split(upToEnd, window.from);
+    const matches: Match[] = [];
+    for (const batch of yield* everyNth(inWindow, window.stride)) {
+      budget.charge(MATCH_OVERHEAD_BYTES * batch.count);
+      matches.push(...(yield* toMatches(schema, search, batch, charge)));
+    }
+    const compare = selectionOrderOf(search);
+    return yield* sortInSteps(matches, (a, b) => compare(a.hit, b.hit));
   }
+  const matches = await perform(budget, findMatches());
+  if (window.withContent && matches.length > 0)
+    await project(ranking.items[0]!.batch, schema, search, matches, charge);
+  return { total, hits: matches.map(({ hit }) => hit) };
+}
 
+/** Returns the matches whose ranks are multiples of `stride`, in any order. */
+function* everyNth(ranking: Ranking, stride: number): Task<Batch[]> {
+  const samples = Math.ceil(countOf(ranking) / stride);
+  if (stride === 1 || samples === 0) return ranking.items.map(({ batch }) => batch);
+  if (samples === 1) return yield* everyNth((yield* split(ranking, 1))[0], 1);
+  const [first, rest] = yield* split(ranking, stride * (samples >>> 1));
+  return [...(yield* everyNth(first, stride)), ...(yield* everyNth(rest, stride))];
+}
+
+const orNull = (value: number): number | null => (Number.isNaN(value) ? null : value);
+
+function* toMatches(schema: Schema, search: Search, batch: Batch, charge: Charge): Task<Match[]> {
+  const { knn, sortBy } = search;
+  const { vectors } = batch.context;
+  const byVector: Float64Array[] = [];
+  for (const vector of vectors) byVector.push(yield* batch.distancesTo(vector));
+  const sortedDistance =
+    sortBy?.kind === 'distance' ? vectors.indexOf(batch.vectorNamed(sortBy.name)) : null;
+  const matches = (yield* batch.documents()).map((document, i): Match => {
+    const distances = byVector.map((each) => orNull(each[i]!));
+    const hit = {
+      key: document.key,
+      score: batch.scores?.[i] ?? 0,
+      sortKey: sortedDistance === null ? null : (distances[sortedDistance] ?? null),
+      remainder: 0,
+      distance: knn === null ? null : (distances[0] ?? null),
+      fields: [],
+    };
+    charge(rankBytes(hit));
+    return { hit, document, distances };
+  });
+  yield;
+  if (sortBy?.kind !== 'field') return matches;
+  if (isStringField(sortBy.field)) {
+    yield* forEachSortKey(schema, sortBy.field, batch, 'whole', (sortKey, i) => {
+      charge(sortKey.length);
+      matches[i]!.hit.sortKey = sortKey;
+    });
+  } else {
+    const { values, remainders } = yield* batch.firstNumbers(sortBy.field);
+    for (const [i, { hit }] of matches.entries()) {
+      hit.sortKey = orNull(values[i]!);
+      hit.remainder = remainders?.[i] ?? 0;
+    }
+  }
+  return matches;
+}
+
+/** Fills in the fields of the hits. */
+async function project(
+  { context: { source, vectors } }: Batch,
+  schema: Schema,
+  search: Search,
+  matches: readonly Match[],
+  charge: Charge,
+): Promise<void> {
+  const names = vectors.map(({ distanceName }) => distanceName);
+  const projection = await source.budget.run(planProjection(schema, search, names, new Work()));
+  function* withoutContent(): Steps {
+    for (const { hit, distances } of matches)
+      yield* projection.project(hit.key, null, distances, hit.fields, charge);
+  }
   if (projection.needsContent) {
-    await source.read(matches, projection.hashFields, (content, position) =>
-      startSteps(
-        projection.project(content, matches[position]!.distances, hits[position]!.fields, charge),
-      ),
-    );
-  } else if (!projection.isEmpty) await run(source, projectDistances());
-  return hits;
+    const documents = matches.map(({ document }) => document);
+    await source.read(documents, projection.hashFields, (content, position) => {
+      const { hit, distances } = matches[position]!;
+      return startSteps(projection.project(hit.key, content, distances, hit.fields, charge));
+    });
+  } else if (!projection.isEmpty) await source.budget.run(withoutContent());
 }

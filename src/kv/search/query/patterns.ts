@@ -2,7 +2,7 @@
 
 import type { ByteKey } from '../../../common/bytes.js';
 import type { Steps } from '../../../common/steps.js';
-import { characterEnd } from '../language/case-fold.js';
+import { characterEnd } from '../language/utf8.js';
 import type { Pattern } from '../types.js';
 import { ITEM_UNITS, UNITS_PER_STEP, type Work } from '../work.js';
 
@@ -21,7 +21,7 @@ const ANY_TEXT = -2;
 
 const linear = (value: ByteKey): number => ITEM_UNITS + value.length;
 
-/** @param pattern - In lowercase, unless case matters. */
+/** @param pattern - Normalized like the words or tags that it is compared with. */
 export function compilePattern(pattern: Pattern, work: Work): PatternMatcher {
   const { text } = pattern;
   switch (pattern.kind) {

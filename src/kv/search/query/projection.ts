@@ -4,17 +4,19 @@ import { type ByteKey, copyBytes, fromByteKey } from '../../../common/bytes.js';
 import type { Steps } from '../../../common/steps.js';
 import type { DocumentContent, ReturnedField, Schema, Search } from '../types.js';
 import { ITEM_UNITS, type Work } from '../work.js';
-import { FRAMING_BYTES } from './merge.js';
+import { FRAMING_BYTES } from './hits.js';
 import { locateValue, readStored, type ValueLocation } from './stored-values.js';
 
 /** One returned name, and where its value comes from. */
 type Column = { readonly name: Uint8Array } & (
   | { readonly kind: 'distance'; readonly index: number }
+  | { readonly kind: 'key' }
   | ValueLocation
   /** Every field of a hash, under its own name. */
   | { readonly kind: 'hash' }
 );
 
+const KEY_NAME = '__key';
 const ROOT = fromByteKey('$');
 /** @param distanceNames - In the order of the distances that `Projection.project` receives. */
 export function* planProjection(
@@ -36,12 +38,13 @@ export function* planProjection(
   }
   if (returned === null) {
     for (const name of distanceNames) if (name !== null) add({ identifier: name, name });
-    // Redis returns the field of SORTBY before a JSON document.
-    if (schema.on === 'JSON' && sortBy?.kind === 'field')
-      add({ identifier: sortBy.field.attribute, name: sortBy.field.attribute });
+    // Redis returns the field of SORTBY first, unless the hash itself has it under that name.
+    const sorted = sortBy?.kind === 'field' ? sortBy.field : null;
+    if (sorted !== null && (schema.on === 'JSON' || sorted.attribute !== sorted.identifier))
+      add({ identifier: sorted.attribute, name: sorted.attribute });
     columns.push({ kind: schema.on === 'JSON' ? 'json' : 'hash', name: ROOT });
   }
-  return new Projection(columns, work);
+  return new Projection(columns, names, work);
 }
 
 /** Returns null if no document can have the field. Like Redis, the reply then leaves it out. */
@@ -54,16 +57,21 @@ function columnOf(
   const name = fromByteKey(returned.name);
   const index = distanceNames.indexOf(identifier);
   if (index !== -1) return { kind: 'distance', name, index };
+  if (identifier === KEY_NAME && !schema.fields.some(({ attribute }) => attribute === KEY_NAME))
+    return { kind: 'key', name };
   const stored = locateValue(schema, identifier);
   return stored && { ...stored, name };
 }
 
 export class Projection {
   readonly #columns: readonly Column[];
+  /** The names of all columns but the whole document. */
+  readonly #names: ReadonlySet<ByteKey>;
   readonly #work: Work;
 
-  constructor(columns: readonly Column[], work: Work) {
+  constructor(columns: readonly Column[], names: ReadonlySet<ByteKey>, work: Work) {
     this.#columns = columns;
+    this.#names = names;
     this.#work = work;
   }
 
@@ -72,7 +80,7 @@ export class Projection {
   }
 
   get needsContent(): boolean {
-    return this.#columns.some(({ kind }) => kind !== 'distance');
+    return this.#columns.some(({ kind }) => kind !== 'distance' && kind !== 'key');
   }
 
   /** The fields to read of a hash, or null for all. */
@@ -92,6 +100,7 @@ export class Projection {
    * @param charge - Receives the size of each name and value before they are added.
    */
   *project(
+    key: ByteKey,
     content: DocumentContent | null,
     distances: readonly (number | null)[],
     fields: Uint8Array[],
@@ -107,10 +116,14 @@ export class Projection {
       if (column.kind === 'distance') {
         const distance = distances[column.index] ?? null;
         if (distance !== null) value = fromByteKey(formatDistance(distance));
-      } else if (column.kind !== 'hash')
+      } else if (column.kind === 'key') value = fromByteKey(key);
+      else if (column.kind !== 'hash')
         value = (yield* readStored(column, content!, this.#work))?.bytes;
-      else if (content?.kind === 'hash')
-        for (const [name, each] of content.fields) if (add(fromByteKey(name), each)) yield;
+      else if (content?.kind === 'hash') {
+        // A name must not occur twice in a map.
+        for (const [name, each] of content.fields)
+          if (!this.#names.has(name) && add(fromByteKey(name), each)) yield;
+      }
       if (value === undefined ? this.#work.add(ITEM_UNITS) : add(column.name, value)) yield;
     }
   }

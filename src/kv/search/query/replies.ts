@@ -4,6 +4,7 @@ import { bulk, doubleReply, mapReply, type Reply, replyByProtocol } from '../../
 import type { IndexStats } from '../../../api/search.js';
 import type { ByteKey } from '../../../common/bytes.js';
 import { formatDouble } from '../../../common/double.js';
+import { ITEMS_PER_STEP, type Steps } from '../../../common/steps.js';
 import type { IndexDefinition } from '../../../storage/store/index/types.js';
 import { schemaOf } from '../language/definition.js';
 import type { Field, Hit, Search, SearchResult } from '../types.js';
@@ -23,7 +24,7 @@ const objectReply = (object: Readonly<Record<string, Reply>>): Reply =>
  *
  * @param merged - Has only the hits of the requested page.
  */
-export function searchReply(search: Search, merged: SearchResult): Reply {
+export function* searchReply(search: Search, merged: SearchResult): Steps<Reply> {
   const flat: Reply[] = [];
   const results: Reply[] = [];
   for (const hit of merged.hits) {
@@ -33,7 +34,7 @@ export function searchReply(search: Search, merged: SearchResult): Reply {
     if (search.returned?.length !== 0) items.push('extra_attributes', mapReply(hit.fields));
     for (let i = 1; i < items.length; i += 2) flat.push(items[i]!);
     items.push('values', []);
-    results.push(mapReply(items));
+    if (results.push(mapReply(items)) % ITEMS_PER_STEP === 0) yield;
   }
   return resultsReply(merged.total, flat, results);
 }
@@ -53,8 +54,9 @@ export function resultsReply(total: number, flat: Reply[], results: readonly Rep
 }
 
 /** The first character tells a number from a string. */
-function sortKeyReply({ sortKey }: Hit): Reply {
+function sortKeyReply({ sortKey, remainder }: Hit): Reply {
   if (sortKey === null) return null;
+  if (remainder !== 0) return bulk(`#${BigInt(sortKey) + BigInt(remainder)}`);
   return bulk(typeof sortKey === 'number' ? `#${formatDouble(sortKey)}` : `$${sortKey}`);
 }
 

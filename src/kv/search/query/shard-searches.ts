@@ -10,21 +10,16 @@ import { RkvError } from '../../../common/errors.js';
 import type { MonoMs } from '../../../common/time.js';
 import { contains } from '../../../shard/descriptor.js';
 import { StoreFailed } from '../../../storage/engine/ordered-store.js';
-import type { Row } from '../../../storage/store/index/encoding.js';
 import type { IndexStore } from '../../../storage/store/index/index-store.js';
-import {
-  INDEX_CHANGED,
-  type IndexView,
-  type ViewKind,
-} from '../../../storage/store/index/index-view.js';
+import { INDEX_CHANGED } from '../../../storage/store/index/index-view.js';
 import type { ShardState } from '../../../storage/store/types.js';
 import type { AppliedState } from '../../apply.js';
 import type { ReadResult, ReadTime } from '../../evaluation/shard-source.js';
 import { CommandError } from '../../handler/errors.js';
 import {
   completed,
+  type IndexOperation,
   type IndexOutcome,
-  type OperationOf,
   type OperationResults,
 } from '../../operation.js';
 import { toKeyId } from '../../participant/intent.js';
@@ -34,13 +29,15 @@ import { CATALOG_KEY } from '../catalog.js';
 import { schemaOf } from '../language/definition.js';
 import { parseSearch } from '../language/search-args.js';
 import type { Search } from '../types.js';
+import { readStatistics } from './collect.js';
 import { executeSearch } from './execute.js';
+import { countDocuments, listDocuments } from './inventory.js';
 import { findOpenTransactions, includeOutcomes } from './open-transactions.js';
+import { newPendingCache } from './pending-runs.js';
 import type { SearchBudget } from './search-budget.js';
 import type { SearchScheduler } from './search-scheduler.js';
-import { LOG_TIME_BEHIND, NEEDS_BROAD_VIEW, ShardIndexSource } from './shard-source.js';
-
-export type IndexOperation = OperationOf<'search' | 'index-info' | 'index-keys'>;
+import { LOG_TIME_BEHIND, ShardIndexSource } from './shard-source.js';
+import { perform } from './task.js';
 
 /** How long a replica waits for its indexer, before the router may try another replica. */
 const READY_WAIT_MS = 250;
@@ -54,8 +51,6 @@ const EXACT_INFO_MS = 1000;
 const LOW_DISK_VIEW_MS = 800;
 /** With more keys that are not indexed yet, a search yields to the others before it opens its view. */
 const MAX_PENDING_WITHOUT_TURN = 2000;
-/** The size of one page of keys for FT.DROPINDEX with DD. */
-const MAX_LISTED_BYTES = 1024 * 1024;
 
 const REPLACED = new RkvError('NOT_READY', 'the replica was replaced during the query');
 const SLOW_ON_FULL_DISK = new RkvError(
@@ -71,6 +66,7 @@ export class ShardSearches {
   readonly #indexes: IndexStore;
   readonly #clock: Clock;
   readonly #scheduler: SearchScheduler;
+  readonly #pendingCache = newPendingCache();
   readonly #onBug: (error: unknown) => void;
 
   /** @param onBug - Called with an unexpected error, which fails only its own query. */
@@ -95,8 +91,7 @@ export class ShardSearches {
       const refusal =
         contains(buckets, CATALOG_KEY.bucket) && (await checkCatalog(shard, operation));
       if (refusal) return refusal;
-      const search =
-        operation.kind === 'search' ? parseSearch(schemaOf(index), operation.args) : null;
+      const search = 'args' in operation ? parseSearch(schemaOf(index), operation.args) : null;
       const now = this.#clock.monotonic();
       const restMs = (time.deadline ?? Infinity) - now;
       const allowedMs = isInfo
@@ -109,10 +104,7 @@ export class ShardSearches {
       const isReady = () => this.#indexes.isReady(state, index.id, buckets);
       if (!isReady()) await this.#indexes.waitUntil(isReady, READY_WAIT_MS);
       return await this.#scheduler.run(ticket, (budget) =>
-        this.#readView(shard, operation, search, time, budget, 'ordinary').catch((error) => {
-          if (error !== NEEDS_BROAD_VIEW) throw error;
-          return this.#readView(shard, operation, search, time, budget, 'broad');
-        }),
+        this.#readView(shard, operation, search, time, budget),
       );
     } catch (error) {
       return this.#toResult(shard, operation, error);
@@ -125,15 +117,13 @@ export class ShardSearches {
     search: Search | null,
     time: ReadTime,
     budget: SearchBudget,
-    kind: ViewKind,
   ): Promise<ReadResult> {
     const { state } = shard;
     const { index, buckets } = operation;
     // Opening a view lists the pending keys in one go, so the queries then take turns.
     if (this.#indexes.estimatePending(state, index.id) > MAX_PENDING_WITHOUT_TURN)
       await budget.checkpoint();
-    // A broad view follows an ordinary one, which has waited already.
-    if (this.#indexes.isDiskLow && kind === 'ordinary') await this.#yieldToCompaction(budget);
+    if (this.#indexes.isDiskLow) await this.#yieldToCompaction(budget);
     const { clusterTime, range, rangeEpoch } = state.descriptor;
     if (state.detached) throw REPLACED;
     if (coveredBuckets(buckets, range) === null) return MOVED;
@@ -143,7 +133,7 @@ export class ShardSearches {
       Math.max(time.now, clusterTime),
     );
     if (blocking.length > 0) return { kind: 'locked', locks: blocking };
-    const view = this.#indexes.openView(state, index.id, buckets, kind);
+    const view = this.#indexes.openView(state, index.id, buckets);
     if (view === null) throw INDEX_CHANGED;
     try {
       if (awaited.length > 0 && !(await includeOutcomes(shard, view, awaited)))
@@ -154,11 +144,11 @@ export class ShardSearches {
         view,
         index,
         budget,
-        this.#indexes.pendingRows,
+        this.#pendingCache,
         clusterTime,
         time,
       );
-      const value = await this.#evaluate(state, operation, search, view, source);
+      const value = await this.#evaluate(state, operation, search, source);
       view.assertValid();
       return answer(operation, { outcome: 'ok', value });
     } finally {
@@ -179,14 +169,26 @@ export class ShardSearches {
     state: ShardState,
     operation: IndexOperation,
     search: Search | null,
-    view: IndexView,
     source: ShardIndexSource,
   ) {
-    const { index } = operation;
-    if (operation.kind === 'index-keys') return listKeys(view, source, operation.limit);
-    if (search !== null) return executeSearch(source, schemaOf(index), search);
-    const { documents, failures, lastFailure } = await source.totals();
-    return { ...this.#indexes.stats(state.descriptor, index.id), documents, failures, lastFailure };
+    const { index, buckets } = operation;
+    const schema = schemaOf(index);
+    switch (operation.kind) {
+      case 'search':
+        return executeSearch(source, schema, search!, operation.window, operation.statistics);
+      case 'index-statistics':
+        return readStatistics(source, schema, search!);
+      case 'index-info': {
+        const runs = await source.runsWithExpired(new Set());
+        const counts = await perform(source.budget, countDocuments(runs));
+        return { ...this.#indexes.stats(state.descriptor, index.id), ...counts };
+      }
+      case 'index-keys': {
+        const runs = await source.runsWithExpired(new Set());
+        const page = await perform(source.budget, listDocuments(runs, operation.limit));
+        return { keys: page.keys, nextBucket: page.isComplete ? null : buckets.first };
+      }
+    }
   }
 
   #toResult(shard: AppliedState, operation: IndexOperation, error: unknown): ReadResult {
@@ -246,26 +248,4 @@ async function checkCatalog(
   if (lock !== undefined) return { kind: 'locked', locks: [lock] };
   const isCurrent = state.meta(CATALOG_KEY)?.revision === operation.catalogRevision;
   return isCurrent ? null : answer(operation, { outcome: 'stale-catalog' });
-}
-
-/** Lists pending keys first, and then stored ones in bucket order. It includes expired keys. */
-async function listKeys(view: IndexView, source: ShardIndexSource, limit: number) {
-  const keys: Pick<Row, 'key' | 'revision'>[] = [];
-  let bytes = 0;
-  /** Returns the first row that does not fit. */
-  const add = (rows: readonly Row[]): Row | undefined =>
-    rows.find(({ bucket, key, revision, failure }) => {
-      if (failure !== null || view.isCleared(bucket, revision)) return false;
-      if (keys.length >= limit || bytes >= MAX_LISTED_BYTES) return true;
-      keys.push({ key, revision });
-      bytes += key.length;
-      return false;
-    });
-  for await (const rows of source.pendingRows())
-    if (add(rows) !== undefined) return { keys, nextBucket: view.buckets.first };
-  for await (const rows of view.rows()) {
-    const next = add(rows);
-    if (next !== undefined) return { keys, nextBucket: next.bucket };
-  }
-  return { keys, nextBucket: null };
 }

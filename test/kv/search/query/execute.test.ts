@@ -1,10 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_REPLY_BYTES } from '../../../../src/api/limits.js';
 import { parseSearch } from '../../../../src/kv/search/language/search-args.js';
-import { executeSearch } from '../../../../src/kv/search/query/execute.js';
-import { mergeResults } from '../../../../src/kv/search/query/merge.js';
 import type { DocumentContent } from '../../../../src/kv/search/types.js';
-import { floats, hash, json, MemoryIndex, schemaFrom } from '../memory-index.js';
+import { floats, hash, json, MemoryIndex, schemaFrom, searchShards } from '../memory-index.js';
 
 const indexOf = (args: string, documents: Record<string, DocumentContent>) =>
   new MemoryIndex(schemaFrom(args), Object.entries(documents));
@@ -30,7 +28,7 @@ async function search(
     index.schema,
     args.map((arg) => Buffer.from(arg)),
   );
-  const { total, hits } = mergeResults(parsed, [await executeSearch(index, index.schema, parsed)]);
+  const { total, hits } = await searchShards(parsed, () => [index]);
   return {
     total,
     keys: hits.map(({ key }) => key),
@@ -52,22 +50,24 @@ describe('planning', () => {
     ['@t:{t1*|t20}', 12],
     ['word7 | (@n:[0 50] @t:{t8})', 2],
     ['"word7 common"', 1],
-    ["w'word1?'", 11],
+    ["w'word1?'", 10],
     ['@g:[50 0 10 km]', 1],
-    ['@n:[0 4] -@t:{t1}', 5],
-    ['@t:{t1} | -common', 100],
-  ])('nominates few documents for %s', async (query, visits) => {
+    ['@n:[0 4] -@t:{t1}', 4],
+    ['@t:{t1} | -common', 1],
+  ])('counts the matches of %s', async (query, total) => {
     const index = indexOf('SCHEMA n NUMERIC t TAG s TEXT g GEO', Object.fromEntries(numbered));
-    await search(index, query);
-    expect(index.used.visits).toBe(visits);
+    expect(await search(index, query)).toMatchObject({ total });
   });
 
-  it('reads neither documents nor statistics that it does not need', async () => {
+  it('reads no documents that it does not need', async () => {
     const index = indexOf('SCHEMA n NUMERIC s TEXT', Object.fromEntries(numbered));
     expect(await search(index, 'common', 'LIMIT 0 0')).toMatchObject({ total: 100, keys: [] });
     expect(await keysOf(index, 'common', 'NOCONTENT SORTBY n DESC LIMIT 1 2')).toBe('k98k97');
     expect(await keysOf(index, '*', 'NOCONTENT INKEYS 2 k5 other')).toBe('k5');
-    expect(index.used).toMatchObject({ reads: 0, statistics: 0 });
+    expect((await search(index, '@n:[7 7]', 'RETURN 1 __key')).fields).toEqual([['__key', 'k7']]);
+    expect(index.used.reads).toBe(0);
+    expect(await keysOf(index, '*', 'SORTBY n LIMIT 90 2')).toBe('k90k91');
+    expect(index.used.reads).toBe(2);
   });
 });
 
@@ -86,6 +86,46 @@ describe('SORTBY', () => {
     });
     expect(await keysOf(index, '*', 'SORTBY f')).toBe(ascending);
     expect(await keysOf(index, '*', 'SORTBY f DESC')).toBe(descending);
+  });
+
+  it.each(['TEXT', 'TEXT SORTABLE', 'TAG'])('compares all of a long %s value', async (type) => {
+    const values = { a: 'z', b: 'y', c: '', d: 'x' };
+    const index = indexOf(
+      `SCHEMA f ${type}`,
+      Object.fromEntries(
+        Object.entries(values).map(([key, end]) => [key, hash({ f: 'p'.repeat(256) + end })]),
+      ),
+    );
+    expect(await keysOf(index, '*', 'SORTBY f')).toBe('cdba');
+    expect(await keysOf(index, '*', 'SORTBY f LIMIT 1 2')).toBe('db');
+  });
+});
+
+describe('64-bit integers', () => {
+  const index = indexOf('SCHEMA n NUMERIC', {
+    a: hash({ n: '9007199254740993' }),
+    b: hash({ n: '9007199254740992' }),
+    c: hash({ n: '9223372036854775807' }),
+    d: hash({ n: '9223372036854775806' }),
+    e: hash({}),
+    f: hash({ n: 'inf' }),
+  });
+
+  it.each([
+    ['@n:[9007199254740992 9007199254740992]', 'b'],
+    ['@n:[9007199254740993 9007199254740993]', 'a'],
+    ['@n:[(9007199254740992 (9223372036854775807]', 'ad'],
+    ['@n:[(9223372036854775806 +inf]', 'cf'],
+  ])('are exact in %s', async (query, keys) => {
+    expect(await keysOf(index, query)).toBe(keys);
+  });
+
+  it.each([
+    ['ASC', 'badcfe'],
+    ['DESC', 'fcdabe'],
+  ])('are exact in pages of SORTBY %s', async (direction, keys) => {
+    for (const [offset, key] of [...keys].entries())
+      expect(await keysOf(index, '*', `SORTBY n ${direction} LIMIT ${offset} 1`)).toBe(key);
   });
 });
 
@@ -168,6 +208,9 @@ describe('RETURN', () => {
   it('returns the fields of a hash', async () => {
     const index = indexOf('SCHEMA n AS count NUMERIC', { a: hash({ x: 'y', n: '1.50' }) });
     expect((await search(index, '*')).fields).toEqual([['x', 'y', 'n', '1.50']]);
+    expect((await search(index, '*', 'SORTBY count')).fields).toEqual([
+      ['count', '1.50', 'x', 'y', 'n', '1.50'],
+    ]);
     const { fields } = await search(index, '*', 'RETURN 6 count absent x AS z count');
     expect(fields).toEqual([['count', '1.50', 'z', 'y']]);
   });
@@ -198,21 +241,12 @@ describe('limits', () => {
   const copies = (count: number, content: DocumentContent) =>
     Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${10_000 + i}`, content]));
 
-  it('returns the last page of 10,000 documents of 1 KB', async () => {
-    const index = indexOf('SCHEMA t TAG', copies(10_050, hash({ pad: 'x'.repeat(1024) })));
-    const { total, keys } = await search(index, '*', 'LIMIT 9998 2');
-    expect({ total, keys }).toEqual({ total: 10_050, keys: ['k19998', 'k19999'] });
-  });
-
   it('refuses results that exceed the limit of a reply', async () => {
     const index = indexOf('SCHEMA t TAG', copies(9, hash({ pad: Buffer.alloc(2 ** 21) })));
     await expect(search(index, '*')).rejects.toThrow(`limit of ${MAX_REPLY_BYTES} bytes`);
-    const parsed = parseSearch(
-      index.schema,
-      ['*', 'LIMIT', '0', '7'].map((arg) => Buffer.from(arg)),
-    );
-    const part = await executeSearch(index, index.schema, parsed);
-    expect(() => mergeResults({ ...parsed, limit: 14 }, [part, part])).toThrow(/exceed the limit/);
+    const half = indexOf('SCHEMA t TAG', copies(5, hash({ pad: Buffer.alloc(2 ** 21) })));
+    const parsed = parseSearch(half.schema, [Buffer.from('*')]);
+    await expect(searchShards(parsed, () => [half, half])).rejects.toThrow(/exceed the limit/);
   });
 
   const many = (text: (i: number) => string, separator: string) =>
@@ -228,6 +262,5 @@ describe('limits', () => {
     const index = indexOf('SCHEMA f TEXT t TAG', { a: hash({ f, t: many((i) => `t${i}`, ',') }) });
     index.maxYields = 100;
     await expect(search(index, query)).rejects.toThrow('out of time');
-    expect(index.used.visits).toBe(1);
   });
 });

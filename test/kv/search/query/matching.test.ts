@@ -4,8 +4,6 @@ import fc from 'fast-check';
 import { stem } from 'porter2';
 import { describe, expect, it } from 'vitest';
 import { distance, MAX_LATITUDE, toPoint, toScore } from '../../../../src/kv/encodings/geohash.js';
-import { executeSearch } from '../../../../src/kv/search/query/execute.js';
-import { mergeResults } from '../../../../src/kv/search/query/merge.js';
 import type {
   GeoField,
   NumericField,
@@ -16,7 +14,7 @@ import type {
   TextField,
   VectorField,
 } from '../../../../src/kv/search/types.js';
-import { json, MemoryIndex, schemaFrom, utf8 } from '../memory-index.js';
+import { json, MemoryIndex, schemaFrom, searchShards, utf8 } from '../memory-index.js';
 
 const SCHEMA = schemaFrom(
   'ON JSON SCHEMA $.tags AS tags TAG INDEXMISSING $.n[*] AS n NUMERIC $.title AS title TEXT ' +
@@ -37,6 +35,8 @@ const word = fc.constantFrom(
   'run', 'Runs', 'running', 'ran', 'rune', 'fox', 'FOXES', 'Émile', 'émail', 'ab', '日本', 'the',
   `${LONG}a`, `${LONG}ab`, `${LONG}abc`, `${LONG}abcd`, `${LONG}abce`,
 );
+/** The parser normalizes a query's words, and removes its stop words. */
+const queryWord = word.filter((each) => each !== 'the').map((each) => utf8(each.toLowerCase()));
 const number = fc.constantFrom(-1e300, -2, -1.5, -0, 0, 5e-324, 1, 2, 255, 256, 1e300);
 const bound = fc.oneof(number, fc.constantFrom(-Infinity, Infinity));
 const few = <T>(item: fc.Arbitrary<T>, minLength = 0) =>
@@ -56,20 +56,20 @@ const documentArb = fc.record(
 type Document = typeof documentArb extends fc.Arbitrary<infer T> ? T : never;
 
 const patternArb: fc.Arbitrary<Pattern> = fc.oneof(
-  word.map((text) => ({ kind: 'exact' as const, text: utf8(text) })),
+  queryWord.map((text) => ({ kind: 'exact' as const, text })),
   fc.record({
     kind: fc.constantFrom('prefix', 'suffix', 'infix'),
-    text: fc.oneof(word, fc.constantFrom('RU', 'un', 'é', 'bc', 'ce')).map(utf8),
+    text: fc.oneof(queryWord, fc.constantFrom('ru', 'un', 'é', 'bc', 'ce').map(utf8)),
   }),
   fc.record({
     kind: fc.constant('wildcard'),
     text: fc
-      .array(fc.constantFrom('*', '*', '?', 'r', 'n', 'x', 'É', 'e', '本'), { maxLength: 4 })
+      .array(fc.constantFrom('*', '*', '?', 'r', 'n', 'x', 'é', 'e', '本'), { maxLength: 4 })
       .map((symbols) => utf8(symbols.join(''))),
   }),
   fc.record({
     kind: fc.constant('fuzzy'),
-    text: word.map(utf8),
+    text: queryWord,
     distance: fc.integer({ min: 1, max: 3 }),
   }),
 );
@@ -82,7 +82,7 @@ const { query: queryArb } = fc.letrec<{ query: Query }>((tie) => ({
     fc.record({
       kind: fc.constant('phrase'),
       fields,
-      text: few(word, 1).map((words) => utf8(words.join(' '))),
+      words: few(queryWord, 2),
     }),
     fc.record({ kind: fc.constant('tag'), field: fc.constant(TAGS), patterns: few(patternArb, 1) }),
     fc.record({
@@ -90,6 +90,8 @@ const { query: queryArb } = fc.letrec<{ query: Query }>((tie) => ({
       field: fc.constant(N),
       min: bound,
       max: bound,
+      minRemainder: fc.constant(0),
+      maxRemainder: fc.constant(0),
       excludesMin: fc.boolean(),
       excludesMax: fc.boolean(),
     }),
@@ -125,22 +127,16 @@ function fits(pattern: Pattern, value: string): boolean {
   return new RegExp(`^${{ ...sources, wildcard }[pattern.kind]}$`).test(value);
 }
 
-/** Returns null for a query of only stop words. */
-function matches(query: Query, document: Document): boolean | null {
+function matches(query: Query, document: Document): boolean {
   const texts = (field: TextField) =>
     (document[field === TITLE ? 'title' : 'body'] ?? []).map(wordsOf);
   switch (query.kind) {
     case 'and':
-    case 'or': {
-      const results = query.children.map((child) => matches(child, document));
-      if (results.every((result) => result === null)) return null;
-      return query.kind === 'and' ? !results.includes(false) : results.includes(true);
-    }
+      return query.children.every((child) => matches(child, document));
+    case 'or':
+      return query.children.some((child) => matches(child, document));
     case 'not':
-    case 'optional': {
-      const result = matches(query.child, document);
-      return result === null ? null : query.kind === 'optional' || !result;
-    }
+      return !matches(query.child, document);
     case 'missing':
       return document.tags === undefined;
     case 'tag':
@@ -155,7 +151,6 @@ function matches(query: Query, document: Document): boolean | null {
       );
     case 'word': {
       const { pattern } = query;
-      if (pattern.kind === 'exact' && pattern.text === 'the') return null;
       const isStemmed = pattern.kind === 'exact' && !query.isVerbatim && pattern.text.length <= 64;
       const hasSameStem = (each: string) => stem(each) === stem(lower(pattern.text));
       return query.fields.some((field) =>
@@ -167,8 +162,7 @@ function matches(query: Query, document: Document): boolean | null {
       );
     }
     case 'phrase': {
-      const phrase = wordsOf(lower(query.text)).join(' ');
-      if (phrase === '') return null;
+      const phrase = lower(query.words.join(' '));
       return query.fields
         .flatMap(texts)
         .some((words) => ` ${words.join(' ')} `.includes(` ${phrase} `));
@@ -191,20 +185,23 @@ const EVERYTHING: Search = {
   timeoutMs: null,
 };
 
-/** Spreads the documents over three shards. Their keys are their indexes. */
-async function searchShards(documents: readonly unknown[], options: Partial<Search>) {
-  const search = { ...EVERYTHING, ...options };
+/** Spreads the documents over some shards. Their keys are their indexes. */
+async function find(documents: readonly unknown[], options: Partial<Search>, shardCount = 3) {
   const entries = documents.map((document, i) => [String(i), json(document)] as const);
-  const parts = [0, 1, 2].map((shard) => {
+  const shards = Array.from({ length: shardCount }, (_, shard) => {
     const index = new MemoryIndex(
       SCHEMA,
-      entries.filter((_, i) => i % 3 === shard),
+      entries.filter((_, i) => i % shardCount === shard),
     );
     expect(index.failures.size).toBe(0);
-    return executeSearch(index, SCHEMA, search);
+    return index;
   });
-  const { total, hits } = mergeResults(search, await Promise.all(parts));
-  return { total, keys: hits.map(({ key }) => Number(key)) };
+  const { total, hits } = await searchShards({ ...EVERYTHING, ...options }, () => shards);
+  return {
+    total,
+    keys: hits.map(({ key }) => Number(key)),
+    scores: hits.map(({ score }) => score),
+  };
 }
 
 const documentsArb = fc.array(documentArb, { minLength: 5, maxLength: 10 });
@@ -214,10 +211,19 @@ describe('a search', () => {
     await fc.assert(
       fc.asyncProperty(documentsArb, queryArb, async (documents, query) => {
         const expected = [...documents.keys()].filter((i) => matches(query, documents[i]!));
-        expect((await searchShards(documents, { query })).keys.sort()).toEqual(expected);
-        expect((await searchShards(documents, { query, limit: 0 })).total).toBe(expected.length);
+        expect((await find(documents, { query })).keys.sort()).toEqual(expected);
+        expect((await find(documents, { query, limit: 0 })).total).toBe(expected.length);
       }),
       { numRuns: 300 },
+    );
+  });
+
+  it('gives the same scores on one shard and on eight', async () => {
+    await fc.assert(
+      fc.asyncProperty(documentsArb, queryArb, async (documents, query) => {
+        const options = { query, withScores: true };
+        expect(await find(documents, options, 8)).toEqual(await find(documents, options, 1));
+      }),
     );
   });
 
@@ -245,7 +251,7 @@ describe('a search', () => {
             const rank = (i: number) => direction * (documents[i]!.n?.[0] ?? direction * 1e308);
             keys.sort((a, b) => rank(a) - rank(b) || a - b);
           }
-          const found = await searchShards(documents, {
+          const found = await find(documents, {
             knn: knn && {
               field: V,
               k: knn.k,
@@ -257,7 +263,10 @@ describe('a search', () => {
             offset,
             limit,
           });
-          expect(found).toEqual({ total: keys.length, keys: keys.slice(offset, offset + limit) });
+          expect(found).toMatchObject({
+            total: keys.length,
+            keys: keys.slice(offset, offset + limit),
+          });
         },
       ),
     );
@@ -274,7 +283,7 @@ describe('a search', () => {
         const meters = distance(center, toPoint(toScore({ longitude, latitude })));
         const within = async (radiusMeters: number) => {
           const query = { kind: 'geo', field: AT, ...center, radiusMeters } as const;
-          return (await searchShards([{ at: `${longitude},${latitude}` }], { query })).total;
+          return (await find([{ at: `${longitude},${latitude}` }], { query })).total;
         };
         expect([await within(meters), await within(meters * 0.999)]).toEqual([1, 0]);
       }),

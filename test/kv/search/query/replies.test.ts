@@ -7,9 +7,11 @@ import {
   type Reply,
   toPairs,
 } from '../../../../src/api/reply.js';
+import { runToEnd } from '../../../../src/common/steps.js';
 import { createDefinition, schemaOf } from '../../../../src/kv/search/language/definition.js';
 import { parseSearch } from '../../../../src/kv/search/language/search-args.js';
 import { infoReply, searchReply } from '../../../../src/kv/search/query/replies.js';
+import type { Hit } from '../../../../src/kv/search/types.js';
 
 const argsOf = (line: string) => line.split(' ').map(bulk);
 
@@ -34,10 +36,17 @@ const DEFINITION = createDefinition(
 );
 
 describe('searchReply', () => {
-  const hit = { key: 'k:1', score: 0.5, sortKey: 'y', distance: null, fields: argsOf('b Y') };
-  const reply = (line: string, protocol: 2 | 3) =>
+  const hit = {
+    key: 'k:1',
+    score: 0.5,
+    sortKey: 'y',
+    remainder: 0,
+    distance: null,
+    fields: argsOf('b Y'),
+  };
+  const reply = (line: string, protocol: 2 | 3, hits: Hit[] = [hit]) =>
     decode(
-      searchReply(parseSearch(schemaOf(DEFINITION), argsOf(line)), { total: 7, hits: [hit] }),
+      runToEnd(searchReply(parseSearch(schemaOf(DEFINITION), argsOf(line)), { total: 7, hits })),
       protocol,
     );
 
@@ -45,6 +54,11 @@ describe('searchReply', () => {
     expect(reply('*', 2)).toEqual([7, 'k:1', ['b', 'Y']]);
     expect(reply('* NOCONTENT', 2)).toEqual([7, 'k:1']);
     expect(reply('* WITHSORTKEYS WITHSCORES', 2)).toEqual([7, 'k:1', '0.5', '$y', ['b', 'Y']]);
+  });
+
+  it('has all digits of a 64-bit sort key', () => {
+    const hits = [{ ...hit, sortKey: 2 ** 53, remainder: 1 }];
+    expect(reply('* WITHSORTKEYS NOCONTENT', 2, hits)).toEqual([7, 'k:1', '#9007199254740993']);
   });
 
   it('has a map per hit in RESP3', () => {

@@ -1,0 +1,97 @@
+/** Reads the columns of some of a run's documents. The documents ascend, so each block is read once. */
+
+import { partitionPoint } from '../../../common/binary-search.js';
+import type { ByteKey } from '../../../common/bytes.js';
+import type { Run } from '../../../storage/store/index/run/run.js';
+import type {
+  BlockBounds,
+  MaybePromise,
+  NumberBlock,
+  StringBlock,
+} from '../../../storage/store/index/run/types.js';
+import type { Strings } from './collector.js';
+import { type Task, wait } from './task.js';
+
+/** @param visit - Receives the positions in `docs` of the block's documents. */
+export function* forEachBlock<Block extends BlockBounds>(
+  docs: Uint32Array,
+  read: (doc: number) => MaybePromise<Block>,
+  visit: (block: Block, from: number, to: number) => Task | undefined,
+): Task {
+  for (let from = 0; from < docs.length; ) {
+    const block = yield* wait(read(docs[from]!));
+    const to = partitionPoint(docs.length, (i) => docs[i]! < block.end);
+    const rest = visit(block, from, to);
+    if (rest !== undefined) yield* rest;
+    from = to;
+    yield;
+  }
+}
+
+/** Returns each document's first number, or NaN. */
+export function* firstNumbers(run: Run, column: number, docs: Uint32Array): Task<Float64Array> {
+  const out = new Float64Array(docs.length);
+  yield* forEachBlock(
+    docs,
+    (doc) => run.numbers(column, doc),
+    (block, from, to) => void copyFirstNumbers(block, docs, from, to, out),
+  );
+  return out;
+}
+
+function copyFirstNumbers(
+  { start, offsets, values }: NumberBlock,
+  docs: Uint32Array,
+  from: number,
+  to: number,
+  out: Float64Array,
+): void {
+  if (offsets === null) for (let i = from; i < to; i++) out[i] = values[docs[i]! - start]!;
+  else {
+    for (let i = from; i < to; i++) {
+      const first = offsets[docs[i]! - start]!;
+      out[i] = first < offsets[docs[i]! - start + 1]! ? values[first]! : NaN;
+    }
+  }
+}
+
+/** Returns a document's numbers. */
+export function numbersOf({ start, offsets, values }: NumberBlock, doc: number): Float64Array {
+  const at = doc - start;
+  if (offsets !== null) return values.subarray(offsets[at], offsets[at + 1]);
+  return values.subarray(at, Number.isNaN(values[at]) ? at : at + 1);
+}
+
+/** Returns the position in the block's dictionary of a document's first string, or -1. */
+export function firstOrdinal({ start, offsets, ordinals }: StringBlock, doc: number): number {
+  const at = doc - start;
+  if (offsets === null) return ordinals[at]!;
+  return offsets[at]! < offsets[at + 1]! ? ordinals[offsets[at]!]! : -1;
+}
+
+/** Returns all strings of the documents, with one dictionary for all of their blocks. */
+export function* allStrings(run: Run, column: number, docs: Uint32Array): Task<Strings> {
+  const codes = new Map<ByteKey, number>();
+  const ordinals: number[] = [];
+  const offsets = new Uint32Array(docs.length + 1);
+  const addBlock = (block: StringBlock, from: number, to: number): undefined => {
+    const blockCodes = new Int32Array(block.dictionary.length).fill(-1);
+    for (let i = from; i < to; i++) {
+      const at = docs[i]! - block.start;
+      const end = block.offsets === null ? at + 1 : block.offsets[at + 1]!;
+      for (let value = block.offsets === null ? at : block.offsets[at]!; value < end; value++) {
+        const ordinal = block.ordinals[value]!;
+        if (ordinal === -1) continue;
+        if (blockCodes[ordinal] === -1) {
+          const text = block.dictionary[ordinal]!;
+          if (!codes.has(text)) codes.set(text, codes.size);
+          blockCodes[ordinal] = codes.get(text)!;
+        }
+        ordinals.push(blockCodes[ordinal]!);
+      }
+      offsets[i + 1] = ordinals.length;
+    }
+  };
+  yield* forEachBlock(docs, (doc) => run.strings(column, doc), addBlock);
+  return { dictionary: [...codes.keys()], ordinals: new Uint32Array(ordinals), offsets };
+}
