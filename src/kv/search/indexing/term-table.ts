@@ -6,12 +6,13 @@
  */
 
 import { type ByteKey, getLatin1 } from '../../../common/bytes.js';
+import { systemRandom } from '../../../common/prng.js';
 import type { Steps } from '../../../common/steps.js';
 import type { DocumentTerms } from '../../../storage/store/index/run/types.js';
 import { TERM_HEADER_BYTES, TERM_KINDS } from './terms.js';
 
 /** Keeps a client from choosing words that collide. The results do not depend on it. */
-const SEED = (Math.random() * 2 ** 32) | 0;
+const SEED = systemRandom.below(2 ** 32) | 0;
 const INITIAL_ITEMS = 4096;
 const INITIAL_BYTES = 64 * 1024;
 const INITIAL_SLOTS = 64;

@@ -1,16 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { MAX_ROW_BYTES } from '../../../../src/api/search.js';
+import { MAX_VALUE_BYTES } from '../../../../src/api/limits.js';
 import { runToEnd } from '../../../../src/common/steps.js';
 import { JsonNode, UNMETERED } from '../../../../src/kv/json/node.js';
 import { parseJson } from '../../../../src/kv/json/parse.js';
 import { parsePath } from '../../../../src/kv/json/path.js';
 import { select } from '../../../../src/kv/json/select.js';
 import { analyze } from '../../../../src/kv/search/indexing/analyze.js';
+import { sortKeyOf } from '../../../../src/kv/search/indexing/columns.js';
 import { JsonScanner } from '../../../../src/kv/search/indexing/json-values.js';
-import { foldCase, foldCaseInSteps } from '../../../../src/kv/search/language/case-fold.js';
+import { splitWords } from '../../../../src/kv/search/language/words.js';
 import type { DocumentContent } from '../../../../src/kv/search/types.js';
 import { Work } from '../../../../src/kv/search/work.js';
+import type { Analysis, AnalysisResult } from '../../../../src/storage/store/index/run/types.js';
 import { floats, hash, json, schemaFrom, utf8 } from '../memory-index.js';
 
 const VECTOR = 'VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2';
@@ -18,57 +20,120 @@ const VECTOR = 'VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2';
 /** Analyzes a document with one field, `f`. */
 function stepsFor(type: string, content: DocumentContent) {
   const field = content.kind === 'json' ? 'ON JSON SCHEMA $.f AS f' : 'SCHEMA f';
-  return analyze(schemaFrom(`${field} ${type}`), content);
+  return analyze(schemaFrom(`${field} ${type}`), 'key', content);
 }
 
-/** Returns the failure, or else the terms without their ordinal. A word starts with `=`, and a stem with `+`. */
+function succeeded(result: AnalysisResult): Analysis {
+  if (result === null || 'failure' in result) throw new Error(result?.failure ?? 'excluded');
+  return result;
+}
+
+/** Lists each term with its frequency and its positions. */
+const entriesOf = ({ termBytes, termEnds, frequencies, positions, positionEnds }: Analysis) =>
+  Array.from(termEnds, (end, i): [string, number, number[]] => [
+    Buffer.from(termBytes.subarray(termEnds[i - 1] ?? 0, end)).toString(),
+    frequencies[i]!,
+    [...positions.subarray(positionEnds[i - 1] ?? 0, positionEnds[i])],
+  ]);
+
+/** Returns the failure, or else the sorted terms. A word starts with `=`, and a stem with `+`. */
 function termsOf(type: string, content: DocumentContent): string[] | string {
-  const analysis = runToEnd(stepsFor(type, content));
+  const analysis = runToEnd(stepsFor(type, content))!;
   if ('failure' in analysis) return analysis.failure;
-  return analysis.terms.map((term) =>
-    Buffer.from(term.slice(1), 'latin1').toString().replace('\0', '=').replace('\x01', '+'),
-  );
+  const terms = entriesOf(analysis).map(([term]) => term);
+  return terms.sort().map((term) => ['=', '+', ''][term.charCodeAt(1)] + term.slice(2));
 }
 
 describe('analyze', () => {
+  const schema = schemaFrom(
+    `SCHEMA t TAG INDEXMISSING absent TAG n NUMERIC s TEXT SORTABLE g GEO v ${VECTOR} u TEXT`,
+  );
+  const fields = {
+    t: 'b,A',
+    n: '9007199254740993',
+    s: 'Foxes or ox, ox foxed',
+    g: '13.361389,38.115556',
+    v: floats(1, -2),
+    u: 'X'.repeat(33),
+  };
+
   it('keeps the stored format', () => {
-    const schema = schemaFrom(
-      `SCHEMA t TAG absent TAG n NUMERIC s TEXT SORTABLE g GEO v ${VECTOR}`,
-    );
-    const content = hash({
-      t: 'b,A',
-      n: '-2',
-      s: 'Foxes or ox, ox',
-      g: '13.361389,38.115556',
-      v: floats(1, -2),
-    });
-    const analysis = runToEnd(analyze(schema, content));
-    const hex = (bytes: string) => Buffer.from(bytes, 'latin1').toString('hex');
-    if ('failure' in analysis) throw new Error(analysis.failure);
-    expect(analysis.terms.map(hex)).toEqual([
-      `00${hex('a')}`,
-      `00${hex('b')}`,
-      '023fffffffffffffff',
-      `0300${hex('foxes')}`,
-      `0300${hex('ox')}`,
-      `0301${hex('fox')}`,
-      '04c328b8722a0ef454',
+    const analysis = succeeded(runToEnd(analyze(schema, 'key', hash(fields))));
+    expect(entriesOf(analysis)).toEqual([
+      ['\x00\x03', 1, []],
+      ['\x00\x02b', 1, []],
+      ['\x00\x02a', 1, []],
+      ['\x03\x00foxes', 1, [0]],
+      ['\x03\x00ox', 2, [1, 2]],
+      ['\x03\x00foxed', 1, [3]],
+      ['\x03\x01fox', 2, []],
+      [`\x06\x00${'x'.repeat(33)}`, 1, [0]],
     ]);
-    expect(Buffer.from(analysis.data).toString('hex')).toBe(
-      [
-        `000804${hex('b,A')}01${hex('b')}01${hex('a')}`,
-        '0208c000000000000000',
-        `031410${hex('foxes or ox, ox')}00010202`,
-        '04084328b8722a0ef454',
-        '05080000803f000000c0',
-      ].join(''),
+    expect(analysis.columns).toEqual([
+      { column: 0, kind: 'strings', values: ['b,A'] },
+      { column: 2, kind: 'numbers', values: [2 ** 53] },
+      { column: 258, kind: 'numbers', values: [1] },
+      { column: 3, kind: 'strings', values: ['foxes or ox, ox foxed'] },
+      { column: 4, kind: 'numbers', values: [3_479_099_956_230_698] },
+      { column: 5, kind: 'blob', bytes: floats(1, -2) },
+      { column: 6, kind: 'strings', values: ['X'.repeat(32)] },
+    ]);
+    expect(analysis.length).toBe(5);
+  });
+
+  it('analyzes only the wanted fields, but checks all', () => {
+    const only = (content: DocumentContent) =>
+      runToEnd(analyze(schema, 'key', content, new Set([schema.fields[4]!])));
+    expect(only(hash(fields))).toMatchObject({ columns: [{ column: 4 }], termEnds: { length: 0 } });
+    expect(only(hash({ ...fields, n: 'x' }))).toHaveProperty('failure');
+  });
+
+  it('has the whole sort key of a long value', () => {
+    const content = hash({ s: `${'É'.repeat(5000)}Z` });
+    expect(runToEnd(sortKeyOf(schema, schema.fields[3]!, content))).toBe(
+      utf8(`${'é'.repeat(5000)}z`),
     );
-    expect(analysis.length).toBe(3);
+  });
+
+  it('gives each word of an array its positions, wherever the text is divided', () => {
+    const unit = fc.constantFrom(...'ab É’\\"\n£', 'e\u0301', '🇩🇪', '\u0001');
+    const text = fc.tuple(fc.string({ unit }), fc.constantFrom(1, 40, 3000));
+    fc.assert(
+      fc.property(fc.array(text, { maxLength: 3 }), (parts) => {
+        const f = parts.map(([part, times]) => part.repeat(times));
+        const expected = new Map<string, number[]>();
+        let position = 0;
+        for (const value of f) {
+          for (const word of splitWords(utf8(value))) {
+            const term = `\0\0${Buffer.from(word.text, 'latin1')}`;
+            if (!expected.has(term)) expected.set(term, []);
+            expected.get(term)!.push(position++);
+          }
+          position++;
+        }
+        const plain = schemaFrom('ON JSON STOPWORDS 0 SCHEMA $.f TEXT NOSTEM');
+        expect(
+          JSON.stringify(entriesOf(succeeded(runToEnd(analyze(plain, 'key', json({ f })))))),
+        ).toBe(
+          JSON.stringify(
+            [...expected].map(([term, positions]) => [term, positions.length, positions]),
+          ),
+        );
+      }),
+      { seed: 1, numRuns: 60 },
+    );
+  });
+
+  it('reads a vector that JSON has as a string', () => {
+    const { columns } = succeeded(runToEnd(stepsFor(VECTOR, json({ f: '[1.0, -2]' }))));
+    expect(columns).toEqual([{ column: 0, kind: 'blob', bytes: floats(1, -2) }]);
   });
 
   it.each([
     ['TAG', ' Red , voilà,,red', ['red', 'voilà']],
     ['TAG SEPARATOR | CASESENSITIVE', 'a,B| b', ['a,B', 'b']],
+    ['TAG', 'STRASSE,Straße,E\u0301,é', ['strasse', 'é']],
+    ['TAG CASESENSITIVE', 'E\u0301,É,é', ['É', 'é']],
     ['TAG INDEXEMPTY', 'a, ', ['', 'a']],
     ['TAG', '', []],
     ['TAG SORTABLE NOINDEX', 'a', []],
@@ -117,6 +182,8 @@ describe('analyze', () => {
     [VECTOR, hash({ f: floats(1, Number.NaN) })],
     [VECTOR, json({ f: [1, 2, 3] })],
     [VECTOR, json({ f: [1, null] })],
+    [VECTOR, json({ f: '[1, 2' })],
+    [VECTOR, json({ f: '"ab"' })],
     [VECTOR, json({ f: [1, 1e39] })],
   ])('fails a document with an invalid %s value (%#)', (type, content) => {
     expect(termsOf(type, content)).toMatch(/^Invalid value for \w+ field 'f': expected/);
@@ -130,9 +197,21 @@ describe('analyze', () => {
   const words = (count: number) => Array.from({ length: count }, (_, i) => `w${i}`).join(' ');
   it.each<[string, string, () => unknown, number | string]>([
     ['a small field after a large one', 'TAG', () => ({ pad: '"'.repeat(2e6), f: 'a' }), 1],
-    ['a text of 300 KB', 'TEXT', () => ({ f: words(20_000).repeat(2) }), 20_001],
+    [
+      'a text of 8 MiB',
+      'TEXT',
+      () => ({ f: words(200_000).padEnd(MAX_VALUE_BYTES - 8, ' x') }),
+      200_001,
+    ],
+    ['one huge tag', 'TAG', () => ({ f: 'É'.repeat(400_000) }), 1],
+    ['only invisible characters', 'TEXT', () => ({ f: '\u00ad'.repeat(400_000) }), 0],
     ['one huge word', 'TEXT', () => ({ f: 'É'.repeat(400_000) }), 1],
-    ['too many words', 'TEXT', () => ({ f: words(100_000) }), `${MAX_ROW_BYTES} bytes`],
+    [
+      'too many bytes',
+      'TAG $.f TAG $.f AS g TAG',
+      () => ({ f: 'x'.repeat(6e6) }),
+      'bytes per document',
+    ],
     ['too many values', 'NUMERIC', () => ({ f: Array(200_000).fill(1) }), 'values per document'],
   ])('yields often on %s', (_, type, document, expected) => {
     const steps = stepsFor(type, { kind: 'json', text: Buffer.from(JSON.stringify(document())) });
@@ -140,7 +219,8 @@ describe('analyze', () => {
     let yields = 0;
     for (; !step.done; yields++) step = steps.next();
     expect(yields).toBeGreaterThan(20);
-    if (typeof expected === 'number') expect(step.value).toHaveProperty('terms.length', expected);
+    if (typeof expected === 'number')
+      expect(step.value).toHaveProperty('termEnds.length', expected);
     else expect(step.value).toEqual({ failure: expect.stringContaining(expected) });
   });
 
@@ -150,18 +230,6 @@ describe('analyze', () => {
     let step = suspended.next();
     for (; !step.done; step = suspended.next()) termsOf('TEXT', hash({ f: 'another text' }));
     expect(step.value).toEqual(runToEnd(stepsFor('TEXT', content)));
-  });
-});
-
-describe('foldCase', () => {
-  it('lowercases UTF-8, and keeps invalid bytes', () => {
-    expect(foldCase(utf8('AÉ ΩΣ Я Ⱥ ẞ Ａ 𐐀 日'))).toBe(utf8('aé ωσ я ⱥ ß ａ 𐐨 日'));
-    expect(foldCase('\xc3A\x89\xff\xe2\x84')).toBe('\xc3a\x89\xff\xe2\x84');
-  });
-
-  it('does not split a character between steps', () => {
-    const text = 'AÉ𐐀'.repeat(20_000);
-    expect(runToEnd(foldCaseInSteps(utf8(text)))).toBe(utf8(text.toLowerCase()));
   });
 });
 

@@ -16,6 +16,7 @@ const SCHEMA = parseSchema(
 );
 const PARAMETERS = Object.entries({
   word: 'a-b}',
+  words: 'Red e-mail of',
   five: '5',
   open: '(5',
   long: 'x'.repeat(1000),
@@ -61,34 +62,47 @@ function show(query: Query): string {
       return `within(${query.radius},[${query.vector}],${query.distanceName})`;
     default: {
       const names = query.fields.map((field) => field.attribute).join('');
-      const text = query.kind === 'word' ? showPattern(query.pattern) : `"${query.text}"`;
+      const text =
+        query.kind === 'word' ? showPattern(query.pattern) : `"${query.words.join(' ')}"`;
       return names === 'fg' ? text : `${names}:${text}`;
     }
   }
 }
 
-const parse = (query: string, dialect = 2) => show(search(query, `DIALECT ${dialect}`).query);
+const parse = (query: string, dialect = 2) =>
+  Buffer.from(show(search(query, `DIALECT ${dialect}`).query), 'latin1').toString();
 
 describe('the query language', () => {
   it.each([
     ['*', '*'],
     ['', 'or()'],
-    ['Hello wor\\-ld', 'and(Hello, wor-ld)'],
+    ['Hello wor\\-ld', 'and(hello, wor-ld)'],
     ['run.jump', 'and(run, jump)'],
     ["great'wall", 'and(great, wall)'],
     ['x-y', 'and(x, not(y))'],
-    ['1e5x 1.5 -5', 'and(1e5x, 1.5, -5)'],
+    ['1e5x 1.5 -5', 'and(1e5x, or("1 5", 1.5), or(5, -5))'],
     ['-info', 'not(info)'],
     ['ab* *cd *ef*', 'and(prefix<ab>, suffix<cd>, infix<ef>)'],
     ['%x% %%%y%%%', 'and(fuzzy1<x>, fuzzy3<y>)'],
-    ['"x \\" y"', '"x \\" y"'],
+    ['"x \\" y"', '"x " y"'],
+    ['“Baker’s” — E\u0301TÉ\u00a0x\\’y', 'and(and(baker, s), and(été, x’y))'],
+    ['-l’été', 'not(and(l, été))'],
+    ['*x’y’z* 5€', 'and(and(suffix<x>, y, prefix<z>), "5 €")'],
+    ['x (the | of) ~it', 'x'],
+    ['the', 'or()'],
+    ['@t:{a/b|C++| a@b.c |x-y|5" nail|US$5|50%|(x)}', 't{a/b,c++,a@b.c,x-y,5" nail,us$5,50%,(x)}'],
+    [
+      '@t:{a/* | *.b | caf\\É | x\\  | a\\b | \\$x\\*}',
+      't{prefix<a/>,suffix<.b>,café,x ,a\\b,$x*}',
+    ],
+    ['@t:{"a|b" | \'c}\'}=>{$weight: 2}', 't{a|b,c}}^2'],
     ['x y | z', 'or(and(x, y), z)'],
     ['-x -y', 'and(not(x), not(y))'],
     ['x ~y', 'and(x, optional(y))'],
     ['@f:(x | y) @g|f:z', 'and(or(f:x, f:y), z)'],
     ['@f:-x', 'not(f:x)'],
     ['(x y)=>{$weight: 2; $inorder: false;} z', 'and(and(x, y)^2, z)'],
-    ['@t:{ a\\}b | new   york | ab* | 1.5 }', 't{a}b,new york,prefix<ab>,1.5}'],
+    ['@t:{ a\\}b | new   york | ab* | 1.5 }', 't{a}b,new   york,prefix<ab>,1.5}'],
     ['@t:{the}', 't{the}'],
     ['@t:({x}|{y}) @m.n:[1 2]', 'and(or(t{x}, t{y}), m.n[1,2])'],
     ['@n:[(1 +inf]', 'n(1,Infinity]'],
@@ -107,7 +121,7 @@ describe('the query language', () => {
     ['~x y', 'optional(and(x, y))', 'and(optional(x), y)'],
     ['@f:x y | z', 'or(and(f:x, f:y), f:z)', 'or(and(f:x, y), z)'],
     ['@f:x | @g:y', 'or(f:x, :y)', 'or(f:x, g:y)'],
-    ['@f:x The y', 'and(f:x, The, y)', 'and(f:x, The, y)'],
+    ['@f:x The y', 'and(f:x, y)', 'and(f:x, y)'],
     ["@f:'x y'", 'and(f:x, f:y)', 'f:"x y"'],
   ])('groups %s by dialect', (query, first, second) => {
     expect(show(search(query).query)).toBe(first);
@@ -126,7 +140,8 @@ describe('the query language', () => {
     ["w'a?\\*b*'", 'wildcard<a?\\*b*>'],
     ['@t:{"a-b c" | "d e"* | w\'*f\'}', 't{a-b c,prefix<d e>,wildcard<*f>}'],
     ['@e:{""} @g:""', 'and(e{}, g:)'],
-    ['$word @t:{$word | $word*}', 'and(a-b}, t{a-b},prefix<a-b}>})'],
+    ['@t:{$word | $word* | x $five}', 't{a-b},prefix<a-b}>,x 5}'],
+    ['$words', 'or(and(red, "e mail"), red e-mail of)'],
     ['@n:[-$five $open] @n:[7]', 'and(n[-5,5), n[7,7])'],
     ['@n>1 @n <= $five', 'and(n(1,Infinity], n[-Infinity,5])'],
     ['@n==-1 | @n!=2', 'or(n[-1,-1], not(n[2,2]))'],
@@ -135,6 +150,26 @@ describe('the query language', () => {
     ['@v:[vector_range $five $vec]=>{$YIELD_DISTANCE_AS: d; $EPSILON: 0.1}', 'within(5,[1,2],d)'],
   ])('reads %s in dialect 2', (query, expected) => {
     expect(parse(query)).toBe(expected);
+  });
+
+  it('reads any tag without special characters literally', () => {
+    const tag = fc.stringMatching(/^[a-z!#%&(-)+-@[\]-`{~]([ -#%-)+-@[\]-{~]*[a-z!-#%-)+-@])?$/);
+    fc.assert(
+      fc.property(tag, fc.constantFrom(1, 2), (text, dialect) => {
+        expect(parse(`@t:{ ${text} }`, dialect)).toBe(`t{${text}}`);
+        expect(parse(`@t:{${text.replace(/\W/g, '\\$&')}}`, dialect)).toBe(`t{${text}}`);
+      }),
+      { seed: 1, numRuns: 500 },
+    );
+  });
+
+  it('keeps the bounds of 64-bit integers exact', () => {
+    const bounds = { min: -(2 ** 53), minRemainder: -1, max: 2 ** 53, maxRemainder: 1 };
+    const id = '9007199254740993';
+    expect(search(`@n:[-${id} ${id}]`).query).toMatchObject(bounds);
+    expect(search(`@n:[-$id $id]`, `PARAMS 2 id ${id} DIALECT 2`).query).toMatchObject(bounds);
+    expect(search(`@n>${id}`, 'DIALECT 2').query).toMatchObject({ minRemainder: 1 });
+    expect(search('*', `FILTER n -${id} ${id}`).query).toMatchObject({ children: [{}, bounds] });
   });
 
   it('matches nothing for an unknown field in dialect 1', () => {
@@ -162,7 +197,9 @@ describe('the query language', () => {
     ['x |', 'Syntax error'],
     ['ten%percent', 'Syntax error'],
     ['%%%%x%%%%', 'Syntax error'],
-    ['@t:{a-b}', 'Syntax error at offset 5 near a'],
+    ['@t:{a*b}', 'Syntax error at offset 6 near b'],
+    ['@t:{a||b}', 'Syntax error'],
+    ['@t:{a', 'Syntax error'],
     ['@t:{}', 'Syntax error'],
     ['@f:(@g:x)', 'Syntax error at offset 4 near g'],
     ['@other:x', 'Unknown field at offset 0 near other'],
@@ -289,7 +326,7 @@ describe('the options of FT.SEARCH', () => {
   it.each([
     ['LIMIT 1', 'Bad arguments for LIMIT'],
     ['LIMIT -1 1', 'Bad arguments for LIMIT'],
-    ['LIMIT 1 10000', 'LIMIT exceeds maximum of 10000'],
+    ['LIMIT 1 1000000', 'LIMIT exceeds maximum of 1000000'],
     ['SORTBY other', 'Property `other` not loaded nor in schema'],
     ['RETURN 2 f AS', 'RETURN path AS name'],
     ['PARAMS 1 a', 'PARAM VALUE pairs'],
