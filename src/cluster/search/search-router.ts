@@ -13,7 +13,7 @@ import { errorReply, OK, type Reply, setReply } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import type { IndexStats } from '../../api/search.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
-import { needsClusterVersion, type RkvError, toRkvError } from '../../common/errors.js';
+import { needsClusterVersion, RkvError, toRkvError } from '../../common/errors.js';
 import type { StepRunner } from '../../common/steps.js';
 import { type Access, run } from '../../kv/access/access.js';
 import { REDIS } from '../../kv/access/categories.js';

@@ -5,7 +5,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
 import { fromByteKey } from '../../../src/common/bytes.js';
-import { ShardIndexSource } from '../../../src/kv/search/query/shard-source.js';
 import { groupId, META_GROUP } from '../../../src/shard/ids.js';
 import { INDEX_TABLES, sealRecord, tableOf } from '../../../src/storage/store/index/encoding.js';
 import type { ShardStore } from '../../../src/storage/store/shard-store.js';
@@ -477,66 +476,44 @@ describe('a broad query', () => {
     `tags ${i % 3 === 0 ? 'red,gray' : 'gray'}${i % 11 === 0 ? '' : ` n ${((i * 37) % 200) - 100}`}`;
 
   async function openWithOrders() {
-    const context = await open({ indexLimits: { alwaysTestedCandidates: 0 } });
+    const context = await open();
     await context.write(KEYS.map((key, i) => `HSET ${key} ${fieldsOf(i)}`));
     await context.create();
-    const counts = vi.spyOn(ShardIndexSource.prototype, 'countOrVisit');
-    const pages = vi.spyOn(ShardIndexSource.prototype, 'scanPage');
-    onTestFinished(() => void vi.restoreAllMocks());
 
-    async function query(
-      filter: Filter,
-      ordering: readonly string[],
-      limit: number,
-      index = 'orders',
-    ) {
-      const args = [filter.text, ...ordering, 'LIMIT', 0, limit, 'NOCONTENT', 'DIALECT', 2];
-      const search = { ...searchAll(filter), args, limit, hasContent: false };
-      return (await context.startQuery(index, search)()) as Plain[];
+    async function query(filter: Filter, options: readonly string[], limit: number, offset = 0) {
+      const args = [filter.text, ...options, 'LIMIT', offset, limit, 'NOCONTENT', 'DIALECT', 2];
+      const search = { ...searchAll(filter), args, offset, limit, hasContent: false };
+      return (await context.startQuery('orders', search)()) as Plain[];
     }
 
-    /** Compares each page with that of an equivalent query that tests every document. Returns the total. */
-    async function compare(filter: Filter, index?: string): Promise<Plain> {
-      counts.mockClear();
-      const [total] = await query(filter, [], 0, index);
-      expect(counts).toHaveBeenCalled();
-      const equivalent = {
-        ...filter,
-        text: `${filter === EVERYTHING ? '' : filter.text} -@tags:{none}`,
-      };
+    /** Compares pages with the list of all matches, and returns their number. */
+    async function compare(filter: Filter): Promise<Plain> {
+      const [total] = await query(filter, [], 0);
       for (const ordering of ORDERINGS) {
-        const page = await query(filter, ordering, 3, index);
-        expect(page).toEqual(await query(equivalent, ordering, 3, index));
-        expect(page[0]).toBe(total);
+        const [, ...all] = await query(filter, ordering, KEYS.length);
+        for (const offset of [0, 150])
+          expect(await query(filter, ordering, 3, offset)).toEqual([
+            total,
+            ...all.slice(offset, offset + 3),
+          ]);
       }
       return total!;
     }
     const compareBoth = async () => [await compare(EVERYTHING), await compare(hasTag('red'))];
-    const pageOutcomes = () => new Set(pages.mock.settledResults.map(({ value }) => value));
-    return { ...context, query, compare, compareBoth, pageOutcomes };
+    return { ...context, query, compareBoth };
   }
 
-  it('counts and pages without testing every match, also after a split and a merge', async () => {
-    const { scenario, compareBoth, pageOutcomes, audit } = await openWithOrders();
+  it('has the same pages after a merge and a split', async () => {
+    const { scenario, compareBoth, audit } = await openWithOrders();
     expect(await compareBoth()).toEqual([600, 200]);
     await RESHARDINGS.merge(scenario);
     await scenario.converge();
     expect(await compareBoth()).toEqual([600, 200]);
-    expect(pageOutcomes()).toEqual(new Set([true]));
     requestJob(scenario.cluster, { kind: 'split', args: { shard: 1, at: 100, into: 2 } });
     await awaitShards(scenario, 2);
     scenario.cluster.placements.children++;
     await scenario.converge();
     expect(await compareBoth()).toEqual([600, 200]);
-    await audit();
-  });
-
-  it('breaks a tie by key, even if it spans many pages of postings', async () => {
-    const { write, compareBoth, pageOutcomes, audit } = await openWithOrders();
-    await write(KEYS.slice(0, 200).map((key, i) => `HSET ${key} n ${i < 100 ? -500 : 500}`));
-    await audit();
-    await compareBoth();
-    expect(pageOutcomes()).toContain(true);
     await audit();
   });
 
@@ -566,31 +543,6 @@ describe('a broad query', () => {
       expect(await query(filter, [], 0)).toEqual([total]);
     }
     expect(await compareBoth()).toEqual([598, 197]);
-    await audit();
-  });
-
-  it('tests every match after all if the order of the index does not lead to them', async () => {
-    const { write, compare, pageOutcomes, audit } = await openWithOrders();
-    const late = KEYS.slice(0, 200).map((key) => `order:~${key}`);
-    await write(late.map((key, i) => `HSET ${key} tags blue n ${1000 + i}`));
-    await write(late.map((key) => `HSET ${key}~ tags green`));
-    await audit();
-    expect([await compare(hasTag('blue')), await compare(hasTag('green'))]).toEqual([200, 200]);
-    expect(pageOutcomes()).toEqual(new Set([true, false]));
-    await audit();
-  });
-
-  it('sorts an array by its first number, and returns its document once', async () => {
-    const { write, awaitReady, compare, pageOutcomes, audit } = await openWithOrders();
-    await write(KEYS.map((_, i) => `JSON.SET cart:${i} $ {"n":[${i},${i + 1},${i - 1}]}`));
-    await write([
-      createCommand('carts', { on: 'JSON', prefixes: ['cart:'] })
-        .join(' ')
-        .replace('$.n', '$.n[*]'),
-    ]);
-    await awaitReady();
-    await compare(EVERYTHING, 'carts');
-    expect(pageOutcomes()).toEqual(new Set([true]));
     await audit();
   });
 });

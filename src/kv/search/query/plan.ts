@@ -80,7 +80,6 @@ export function hasEqualScores(query: Query): boolean {
   return query.kind === 'all' || !isScoredBy(query, ['all', 'word', 'phrase']);
 }
 
-// biome-ignore lint/correctness/useYield: there is nothing to do.
 function* keepAll(): Task {}
 
 const EVERYTHING: Condition = {
