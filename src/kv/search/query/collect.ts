@@ -134,10 +134,9 @@ function* countStatistics({ scoredTerms }: Plan, views: readonly RunView[]): Tas
     if (liveCount === 0) continue;
     statistics.documents += liveCount;
     statistics.length += yield* wait(view.totalLength());
-    const docs = newBitmap(run.size);
     for (const [i, terms] of scoredTerms.entries()) {
-      yield* terms.addDocuments(run, docs.fill(0));
-      statistics.documentsByTerm[i]! += countBits(intersect(docs, live));
+      const docs = yield* terms.documents(run);
+      statistics.documentsByTerm[i]! += countBits(intersect(docs.slice(), live));
       yield;
     }
   }

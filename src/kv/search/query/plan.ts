@@ -23,8 +23,8 @@ type QueryOf<Kind extends Query['kind']> = Query & { readonly kind: Kind };
 
 /** Each is a lookup in every run. A word counts once for each field in which it is searched. */
 const MAX_LOOKUPS = 8192;
-/** About 2 MiB. See `TermContext.spareEntries`. */
-const MAX_KEPT_ENTRIES = 16_384;
+/** See `TermContext.spareBytes`. */
+const MAX_KEPT_BYTES = 2 * 1024 * 1024;
 
 /**
  * An AND applies its conditions in this order. The later ones cost more for each document that is left,
@@ -100,7 +100,7 @@ class Planner {
   #lookups = 0;
 
   constructor(work: Work, budget: Budget) {
-    this.#context = { work, spareEntries: MAX_KEPT_ENTRIES };
+    this.#context = { work, spareBytes: MAX_KEPT_BYTES };
     this.#budget = budget;
   }
 
@@ -238,7 +238,7 @@ const withAnyTerm = (sets: readonly TermSet[], cost: number = COST.term): Condit
   cost,
   *filter(run, docs) {
     const found = newBitmap(run.size);
-    for (const set of sets) yield* set.addDocuments(run, found);
+    for (const set of sets) unite(found, yield* set.documents(run));
     intersect(docs, found);
   },
 });

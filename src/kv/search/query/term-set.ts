@@ -1,6 +1,7 @@
 /** The terms that one word, tag or pattern of a query stands for, and their postings in each run. */
 
 import type { ByteKey } from '../../../common/bytes.js';
+import { newBitmap } from '../../../storage/store/index/run/bitmap.js';
 import type { Run } from '../../../storage/store/index/run/run.js';
 import type { Bitmap, TermEntry } from '../../../storage/store/index/run/types.js';
 import { prefixRange } from '../indexing/terms.js';
@@ -25,25 +26,31 @@ interface FoundTerms {
 export interface TermContext {
   readonly work: Work;
   /**
-   * How many more entries the query may keep. A ranked query needs them three times: for its statistics,
-   * its matches and their scores. For a fuzzy word, finding them means reading a field's dictionary.
+   * How many more bytes of entries and bitmaps the query may keep. A ranked query needs them three times:
+   * for its statistics, its matches and their scores.
    */
-  spareEntries: number;
+  spareBytes: number;
 }
+
+const ENTRY_BYTES = 128;
 
 export class TermSet {
   readonly #lookups: readonly Lookup[];
   readonly #context: TermContext;
   readonly #kept = new Map<Run, readonly FoundTerms[]>();
+  readonly #documents = new Map<Run, Bitmap>();
 
   constructor(lookups: readonly Lookup[], context: TermContext) {
     this.#lookups = lookups;
     this.#context = context;
   }
 
-  /** Adds the documents that have any of the terms to `docs`, including deleted ones. */
-  *addDocuments(run: Run, docs: Bitmap): Task<Bitmap> {
+  /** Returns the documents that have any of the terms, including deleted ones. Do not modify the result. */
+  *documents(run: Run): Task<Bitmap> {
+    const known = this.#documents.get(run);
+    if (known !== undefined) return known;
     const { work } = this.#context;
+    const docs = newBitmap(run.size);
     yield* this.forEach(run, function* ({ entries }) {
       for (const entry of entries) {
         const reading = run.addPostings(entry, docs);
@@ -51,6 +58,7 @@ export class TermSet {
         if (work.add(ITEM_UNITS + entry.count)) yield;
       }
     });
+    if (this.#mayKeep(ENTRY_BYTES + docs.byteLength)) this.#documents.set(run, docs);
     return docs;
   }
 
@@ -61,18 +69,22 @@ export class TermSet {
       for (const found of kept) yield* visit(found);
       return;
     }
-    const context = this.#context;
     const all: FoundTerms[] = [];
-    context.spareEntries--;
     for (const lookup of this.#lookups) {
       yield* this.#find(run, lookup, (entries) => {
         const found = { entries, weight: lookup.weight };
-        context.spareEntries -= entries.length;
-        if (context.spareEntries >= 0) all.push(found);
+        const bytes = entries.reduce((sum, { term }) => sum + ENTRY_BYTES + term.length, 0);
+        if (this.#mayKeep(bytes)) all.push(found);
         return visit(found);
       });
     }
-    if (context.spareEntries >= 0) this.#kept.set(run, all);
+    if (this.#mayKeep(ENTRY_BYTES)) this.#kept.set(run, all);
+  }
+
+  /** Once this has returned false, it always does. */
+  #mayKeep(bytes: number): boolean {
+    this.#context.spareBytes -= bytes;
+    return this.#context.spareBytes >= 0;
   }
 
   *#find(run: Run, { term, matcher }: Lookup, visit: (entries: TermEntry[]) => Task): Task {
