@@ -28,6 +28,8 @@ const emptyUsage = () => ({
   watches: 0,
   /** The best matches and documents of running searches. */
   searches: 0,
+  /** The marks and the headers of secondary indexes, and the documents that are being indexed. */
+  indexing: 0,
   /** Deduplication tables. */
   sessions: 0,
   /** Indexes and filters of the store's open tables. */

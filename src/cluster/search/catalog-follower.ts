@@ -8,7 +8,7 @@
  * names an unknown index ends that delay.
  */
 
-import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { BLOCK_INDEX_CLUSTER_VERSION, SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { type PeriodicTask, repeat } from '../../common/clock.js';
 import type { MonoMs } from '../../common/time.js';
 import { CATALOG_KEY } from '../../kv/search/catalog.js';
@@ -31,7 +31,10 @@ interface Deps extends Pick<ClusterContext, 'clock' | 'errors' | 'raftStore'> {
   readonly routing: Pick<Routing, 'node' | 'route' | 'leader' | 'isReadable' | 'clusterVersion'>;
   readonly livePeers: () => readonly NodeId[];
   readonly catalog: Pick<CatalogCache, 'fetch'>;
-  readonly indexes: Pick<NodeState['indexes'], 'definitions' | 'add' | 'drop' | 'onUnknownIndex'>;
+  readonly indexes: Pick<
+    NodeState['indexes'],
+    'definitions' | 'add' | 'drop' | 'setEnabled' | 'onUnknownIndex'
+  >;
 }
 
 export class CatalogFollower {
@@ -54,6 +57,7 @@ export class CatalogFollower {
     const { clock, errors, indexes } = this.#deps;
     indexes.onUnknownIndex = this.wake;
     this.#poller = repeat(clock, async () => {
+      this.#followVersion();
       const isOutdated = await this.#isOutdated().catch((error) =>
         errors.tolerate('cannot check the catalog of indexes', error),
       );
@@ -83,6 +87,11 @@ export class CatalogFollower {
 
   get #isRunning(): boolean {
     return this.#poller?.isStopped === false;
+  }
+
+  #followVersion(): void {
+    const { indexes, routing } = this.#deps;
+    indexes.setEnabled(routing.clusterVersion() >= BLOCK_INDEX_CLUSTER_VERSION);
   }
 
   async #isOutdated(): Promise<boolean> {
@@ -139,6 +148,7 @@ export class CatalogFollower {
     const deadline = (clock.monotonic() + FETCH_TIMEOUT_MS) as MonoMs;
     const version = await catalog.fetch({ deadline });
     if (!this.#isRunning) return;
+    this.#followVersion();
     for (const each of known) if (!isListed(version, each)) indexes.drop(each.id);
     for (const each of version.indexes.values()) indexes.add(each);
     this.#applied = version;

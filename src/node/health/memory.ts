@@ -14,6 +14,9 @@ import type { Storage } from '../startup/storage.js';
 /** The page cache keeps this share of its size, so that the inner pages of trees stay cached. */
 const MIN_PAGE_CACHE_SHARE = 1 / 8;
 
+/** The decoded blocks of secondary indexes may take this share of the free memory. */
+const BLOCK_CACHE_SHARE = 1 / 8;
+
 const SOURCES = {
   option: 'set by --memory',
   container: "derived from the container's limit",
@@ -25,7 +28,7 @@ const SOURCES = {
 export function startMemoryAccounting(
   { memory, environment, logger, nodeOptions: { options } }: NodeContext,
   { replicas }: RaftStore,
-  { log, state: { pageCache, recordCache, tables } }: Storage,
+  { log, state: { pageCache, recordCache, tables, indexes } }: Storage,
   changeBuffer: ChangeBuffer,
 ): () => MemoryStatus {
   const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
@@ -41,11 +44,15 @@ export function startMemoryAccounting(
   meterReplicas('sessions', ({ stateMachine }) => stateMachine?.sessions.memoryBytes ?? 0);
   meterReplicas('longCommands', ({ lockBytes }) => lockBytes);
   memory.meter('logIndex', () => log.stats().indexBytes);
+  memory.meter('indexing', () => indexes.memoryBytes);
   if (tables) memory.meter('tableIndexes', tables.indexBytes);
   // Lua interpreters are per process, so charge them only if the node has the process to itself.
   if (environment.monitorMemory) meterInterpreters(memory);
-  // Each of the two caches may borrow half of what requests and the change buffer leave free.
-  const cacheShareBytes = (): number => (memory.freeBytes - changeBuffer.borrowedBytes) / 2;
+  const { blockCache } = indexes;
+  const borrowableBytes = (): number => memory.freeBytes - changeBuffer.borrowedBytes;
+  // Each of the other two caches may borrow half of what is left.
+  const cacheShareBytes = (): number =>
+    (borrowableBytes() - PAGE_CACHE_COST * blockCache.cachedBytes) / 2;
   const pageLimitBytes = (): number =>
     Math.min(
       pageCacheBytes,
@@ -53,11 +60,14 @@ export function startMemoryAccounting(
     );
   memory.onRefresh(() => {
     changeBuffer.enforceLimit();
+    blockCache.resize(Math.min(BLOCK_CACHE_SHARE * borrowableBytes(), pageCacheBytes));
     pageCache.resize(pageLimitBytes());
     recordCache.resize(cacheShareBytes());
   });
   const borrowedBytes = (): number =>
-    PAGE_CACHE_COST * pageLimitBytes() + recordCache.cachedBytes + changeBuffer.borrowedBytes;
+    PAGE_CACHE_COST * (pageLimitBytes() + blockCache.cachedBytes) +
+    recordCache.cachedBytes +
+    changeBuffer.borrowedBytes;
   // The memory engine's data comes on top of the limit.
   const monitor = options.engine === 'memory' ? undefined : environment.monitorMemory;
   memory.residentBytes = monitor?.(memory, borrowedBytes) ?? null;
@@ -71,6 +81,7 @@ export function startMemoryAccounting(
       ...memory.usage(),
       pageCache: pageCache.cachedBytes,
       recordCache: recordCache.cachedBytes,
+      indexCache: blockCache.cachedBytes,
       changeBuffer: changeBuffer.bytes,
     },
     cacheHits: pageCache.lookups.hits + recordCache.lookups.hits,

@@ -113,8 +113,8 @@ function storageOptions(context: NodeContext): StorageOptions {
       onFlushed: (groups) => context.raftStore?.onFlushed(groups),
       onFatal: failure.report,
       onReadError: ({ message }) => logger.warn({ error: message }, 'the disk failed a read'),
-      onIndexRepair: (index, buckets) =>
-        logger.warn({ index, buckets }, 'an index is damaged, and is being rebuilt from the keys'),
+      onIndexRepair: (index) =>
+        logger.warn({ index }, 'an index is damaged, and is being rebuilt from the keys'),
       onDrained: () => context.raftStore?.scheduler.wakeAll(),
       onCorrupt: (group, reason) => context.raftStore?.quarantine.add(group, reason),
     },

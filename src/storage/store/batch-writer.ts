@@ -19,7 +19,6 @@ import {
   tableOfKey,
 } from './encoding/keys.js';
 import { encodeRecord, recordLength } from './encoding/records.js';
-import { isRowKey } from './index/encoding.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { RecordCache } from './read/record-cache.js';
 
@@ -204,21 +203,18 @@ class TrackedBatch implements BatchBuilder {
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.#count(key, key.length + value.length);
-    // Only rows and totals are ever rewritten. Counting the deletion of postings would make a drop wait
+    // Runs and manifests replace others. Counting markers, or the deletion of records, would make a drop wait
     // for one compaction of all indexes after another.
     if (value.length > recordLength(0) && bucketOfKey(key) === INDEX_BUCKET)
       (this.bucketBytes[BUCKETS] as number) += key.length + value.length;
     this.#keyFilter.add(key);
     if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value });
-    // Only queries add rows to the cache, so that a backfill does not evict the keys.
-    else if (isRowKey(key)) this.keyRecords.push({ key, value: null });
     this.#batch.put(key, value);
   }
 
   del(key: Uint8Array): void {
     this.#count(key, key.length);
-    if (tableOfKey(key) === TABLE_CODES.keys || isRowKey(key))
-      this.keyRecords.push({ key, value: null });
+    if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value: null });
     this.#batch.del(key);
   }
 

@@ -187,7 +187,7 @@ export class NodeState {
       lossDetectionWindowBytes: options.lossDetectionWindowBytes,
     });
     const limits = { ...DEFAULT_INDEX_LIMITS, ...options.indexLimits };
-    const segments = new SegmentTable(limits.markMemoryBytes);
+    const segments = new SegmentTable(limits);
     this.#flusher = new Flusher(
       options,
       { clock, hooks, overlay, pages, segments },
@@ -240,6 +240,7 @@ export class NodeState {
       {
         ...this.#gc,
         records,
+        points: this.#context.points,
         limits,
         reclaimer: this.#reclaimer,
         onRepair: options.hooks.onIndexRepair,

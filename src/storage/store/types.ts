@@ -272,8 +272,8 @@ export interface NodeStateHooks {
   onFatal(error: unknown): void;
   /** The disk has failed a read. Called at most once for each call of `findUnreadable`. */
   onReadError?(error: Error): void;
-  /** A secondary index was found damaged in these buckets, and is being rebuilt there. */
-  readonly onIndexRepair?: ((name: ByteKey, buckets: readonly number[]) => void) | undefined;
+  /** A secondary index was found damaged, and is being rebuilt. */
+  readonly onIndexRepair?: ((name: ByteKey) => void) | undefined;
   /** Back-pressure has ended, and apply may resume. */
   onDrained(): void;
   /** A record failed verification. The replica must be quarantined. */

@@ -3,37 +3,57 @@
  * neither the log nor apply knows of them.
  *
  * A flush only writes a marker for each changed key that an index covers, in the same batch as the key.
- * The `Indexer` later turns markers into rows and postings. A flush therefore neither reads nor analyzes
+ * The `Indexer` later turns markers into runs. A flush therefore neither reads nor analyzes
  * a document, and no document can delay it or make it fail. After every batch, this invariant holds:
  *
- * > In each bucket that an index maintains, every covered key has a correct row, has a marker, or lies
- * > beyond the backfill's cursor. The correct row of a deleted key is none. The postings are exactly
- * > those that the rows list.
+ * > In each bucket that an index maintains, every covered key is correctly indexed, has a marker, or lies
+ * > beyond the backfill's cursor. A key is in at most one run, not counting deleted documents. A key
+ * > that does not exist is correctly indexed if it is in none.
  *
  * @see docs/internals/indexes.md
  */
 
 import type { IndexStats } from '../../../api/search.js';
-import type { BucketRange, Descriptor, Span } from '../../../shard/descriptor.js';
+import {
+  type BucketRange,
+  contains,
+  type Descriptor,
+  type Span,
+} from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
+import type { PointReader } from '../read/point-reader.js';
 import type { ShardState } from '../types.js';
-import { prefixRecords, type SegmentKeys } from './encoding.js';
-import { IndexView, type Part, type ViewKind } from './index-view.js';
+import { BlockCache } from './block-cache.js';
+import { prefixRecords } from './encoding.js';
+import { IndexView, type Part } from './index-view.js';
 import { Indexer, type IndexerContext } from './indexer.js';
-import { PendingRowCache } from './pending-row-cache.js';
-import { listSegments, readSegment, type Segment } from './segment.js';
+import { listSegments, readSegment, type Segment, type SegmentContext } from './segment.js';
 import type { SegmentTable } from './segment-table.js';
+import { liveShare } from './stored-run.js';
 import type { Analyzer, IndexDefinition, IndexId, IndexLimits } from './types.js';
 
-type IndexContext = Omit<IndexerContext, 'analyzer' | 'pendingRows'>;
+interface IndexContext extends Omit<IndexerContext, 'analyzer' | 'blockCache' | 'segmentContext'> {
+  readonly points: PointReader;
+}
+
+/** How much a query on one segment has to analyze itself. */
+export interface Backlog {
+  readonly indexId: IndexId;
+  readonly storagePrefix: StoragePrefix;
+  /** The weight of the dirty and the marked documents, without those that the indexer has set aside. */
+  readonly bytes: number;
+  /** Rises whenever the indexer makes progress. */
+  readonly indexedKeys: number;
+}
 
 export class IndexStore {
   /** Called when a query names an index that is not in `definitions`. */
   onUnknownIndex: (() => void) | null = null;
   readonly limits: IndexLimits;
-  readonly pendingRows = new PendingRowCache();
+  readonly blockCache = new BlockCache();
   readonly #context: IndexContext;
   readonly #table: SegmentTable;
+  readonly #segmentContext: SegmentContext;
   /** Null without an analyzer. */
   readonly #indexer: Indexer | null;
   readonly #stepListeners = new Set<() => void>();
@@ -46,9 +66,36 @@ export class IndexStore {
     const onStep = (): void => {
       for (const listener of this.#stepListeners) listener();
     };
+    const { points, store } = context;
+    const { blockCache } = this;
+    const segmentContext: SegmentContext = {
+      read(storeKey) {
+        const stored = points.tryGet(storeKey);
+        if (stored !== undefined) return stored ?? undefined;
+        return store.getMany([storeKey]).then(([value]) => value);
+      },
+      cache: blockCache,
+      onDamage: () => this.wake(),
+    };
+    this.#segmentContext = segmentContext;
     this.#indexer = analyzer
-      ? new Indexer({ ...context, analyzer, pendingRows: this.pendingRows }, table, onStep)
+      ? new Indexer({ ...context, analyzer, blockCache, segmentContext }, table, onStep)
       : null;
+  }
+
+  /** While disabled, the store starts no index, as it must not below `BLOCK_INDEX_CLUSTER_VERSION`. */
+  setEnabled(isEnabled: boolean): void {
+    if (this.#indexer === null || this.#indexer.isEnabled === isEnabled) return;
+    this.#indexer.isEnabled = isEnabled;
+    this.wake();
+  }
+
+  /** Estimates the memory of the marks, the runs' headers and the indexer's work, in bytes. */
+  get memoryBytes(): number {
+    let bytes = this.#indexer?.memoryBytes ?? 0;
+    for (const { markBytes, runs } of this.#table.all)
+      bytes += runs.reduce((sum, { stored }) => sum + stored.memoryBytes, markBytes);
+    return bytes;
   }
 
   /** The indexes that this node maintains, including those that it has found in its store or in a snapshot. */
@@ -56,7 +103,7 @@ export class IndexStore {
     return this.#table.definitions;
   }
 
-  /** How often damage has made a bucket's index start over, since the node started. */
+  /** How often damage has made a segment start over, since the node started. */
   get repairs(): number {
     return this.#indexer?.repairs ?? 0;
   }
@@ -110,15 +157,24 @@ export class IndexStore {
     for (const { storagePrefix, range } of spans) {
       stats.buckets += range.last - range.first + 1;
       const segment = this.#table.find(storagePrefix, id);
-      for (let bucket = range.first; segment !== undefined && bucket <= range.last; bucket++) {
-        const progress = segment.progress[bucket];
-        if (progress === undefined) continue;
+      if (segment === undefined) continue;
+      let [own, all] = [0, 0];
+      for (const [bucket, progress] of segment.progress.entries()) {
+        if (progress === null) continue;
+        all += progress.documents + progress.failures;
+        if (!contains(range, bucket)) continue;
+        own += progress.documents + progress.failures;
         stats.documents += progress.documents;
         stats.failures += progress.failures;
-        stats.postings += progress.postings;
-        stats.bytes += progress.bytes;
         stats.readyBuckets += Number(segment.isReady(bucket));
         stats.pendingKeys += segment.markCounts[bucket] as number;
+      }
+      // Shards that were split from one another share their runs.
+      const share = all === 0 ? 0 : own / all;
+      for (const state of segment.runs) {
+        const { bytes, postings } = state.stored.run.header;
+        stats.bytes += Math.round(share * bytes);
+        stats.postings += Math.round(share * liveShare(state) * postings);
       }
     }
     return stats;
@@ -131,21 +187,16 @@ export class IndexStore {
     return bytes;
   }
 
-  /** The work that waits for the indexer in each segment, and a count that rises whenever it does some. */
-  get backlogs(): (Pick<SegmentKeys, 'indexId' | 'storagePrefix'> & {
-    bytes: number;
-    indexedKeys: number;
-  })[] {
-    // Marks then wait for disk space, and the writes that remain are needed to free it.
+  /** Empty while the disk is low. Marks may then wait for space, and the writes that remain must free it. */
+  get backlogs(): Backlog[] {
     if (this.isDiskLow) return [];
-    return this.#table.all.map(
-      ({ keys: { indexId, storagePrefix }, backlogBytes, indexedKeys }) => ({
-        indexId,
-        storagePrefix,
-        bytes: backlogBytes,
-        indexedKeys,
-      }),
-    );
+    const now = this.#context.clock.monotonic();
+    return this.#table.all.map((segment) => ({
+      indexId: segment.keys.indexId,
+      storagePrefix: segment.keys.storagePrefix,
+      bytes: segment.backlogBytes(now),
+      indexedKeys: segment.indexedKeys,
+    }));
   }
 
   /** Calls `listener` after each of the indexer's steps. */
@@ -159,18 +210,11 @@ export class IndexStore {
   }
 
   /** Returns null unless `isReady`. The caller must close the view. */
-  openView(
-    state: ShardState,
-    id: IndexId,
-    buckets: BucketRange,
-    kind: ViewKind = 'ordinary',
-  ): IndexView | null {
+  openView(state: ShardState, id: IndexId, buckets: BucketRange): IndexView | null {
     const shard = this.#context.replicas.shards.get(state.descriptor.shard);
     const parts = this.#readyParts(state, id, buckets);
     if (shard === undefined || parts === null) return null;
-    return new IndexView(shard, buckets, parts, kind, this.limits, (segment, bucket) =>
-      this.repair(segment, bucket),
-    );
+    return new IndexView(shard, buckets, parts, () => this.wake());
   }
 
   #readyParts({ descriptor }: ShardState, id: IndexId, buckets: BucketRange): Part[] | null {
@@ -181,9 +225,9 @@ export class IndexStore {
       if (first > last) continue;
       const segment = this.#table.find(span.storagePrefix, id);
       if (segment === undefined || segment.unloaded !== null) return null;
-      if (segment.backlogBytes > this.limits.delayQueriesBytes) return null;
+      if (segment.markWeight > this.limits.delayQueriesBytes) return null;
       for (let bucket = first; bucket <= last; bucket++) if (!segment.isReady(bucket)) return null;
-      parts.push({ segment, range: { first, last }, generation: segment.generation });
+      parts.push({ segment, range: { first, last }, runs: segment.runs });
     }
     return parts.sort((a, b) => a.range.first - b.range.first);
   }
@@ -209,12 +253,6 @@ export class IndexStore {
     return this.#table.find(storagePrefix, id);
   }
 
-  /** Makes the indexer rebuild a bucket's part of an index from the keys. Queries wait meanwhile. */
-  repair(segment: Segment, bucket: number): void {
-    segment.damaged.add(bucket);
-    this.wake();
-  }
-
   /** Reads the state of the spans' indexes. A replica must not flush a key before this has finished. */
   async load(spans: readonly Span[]): Promise<void> {
     const { store } = this.#context;
@@ -223,14 +261,17 @@ export class IndexStore {
       if (table.loadedPrefixes.has(storagePrefix)) continue;
       const found = [];
       for await (const keys of listSegments(store, prefixRecords(storagePrefix)))
-        found.push({ keys, segment: await readSegment(store, keys) });
+        found.push({ keys, segment: await readSegment(keys, this.#segmentContext) });
       // Only now, since a failed read makes the caller try again.
       table.loadedPrefixes.add(storagePrefix);
       for (const { keys, segment } of found) {
         if (segment === null) {
           table.garbage.push(keys);
+          table.unrevoked.add(keys);
           continue;
         }
+        // Without its manifest, flushes cannot mark its keys. So it must not look intact after a restart.
+        if (segment.state === 'damaged') table.unrevoked.add(keys);
         segment.unloaded = { cursor: null, needsAnotherPass: false, hasOverflowed: false };
         table.add(segment);
         if (!table.definitions.has(keys.indexId))

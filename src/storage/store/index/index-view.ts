@@ -1,51 +1,37 @@
 /**
  * One index of one shard at one instant, for a query.
  *
- * A key is **pending** if its row may be out of date: it has changed in the overlay, or it is marked.
- * The query must ignore the postings and rows of these keys, and analyze their documents itself. No
+ * A key is **pending** if the runs may be out of date for it: it has changed in the overlay, or it is
+ * marked. The view masks these keys in its runs, and the query must analyze their documents itself. No
  * key can fall between the two states. A flush makes a key's mark before the key leaves the overlay,
- * and the indexer deletes the mark only after the row is in the store.
+ * and the indexer deletes the mark in the same step in which it adds the run.
  *
- * A view of the store serves its point reads one at a time (docs/internals/storage.md#read-views),
- * which is too slow for a thousand rows. So rows and documents are read from the live store, and
- * from the view only if they have changed. For rows, the indexer hands over those that it is about
- * to replace. For documents, the row has the checksum of the right version.
+ * Runs never change, and none is deleted while a view has it. So their blocks are read from the live
+ * store. So are documents, because a view of the store serves its point reads one at a time
+ * (docs/internals/storage.md#read-views). Only a document whose checksum has changed is read from it.
  */
 
-import { assert } from '../../../common/assert.js';
-import { partitionPoint } from '../../../common/binary-search.js';
-import { asBuffer, type ByteKey } from '../../../common/bytes.js';
-import { RkvError } from '../../../common/errors.js';
+import { asBuffer } from '../../../common/bytes.js';
 import { NameMap } from '../../../common/map-key.js';
 import { type BucketRange, contains } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import { BUCKETS } from '../../../shard/slot.js';
-import type {
-  StoreIterator,
-  StorePage,
-  StoreRange,
-  StoreSnapshot,
-} from '../../engine/ordered-store.js';
+import type { StoreSnapshot } from '../../engine/ordered-store.js';
 import { reportCorruption, type ShardAccess } from '../context.js';
-import { dataKey, INDEX_RANGE } from '../encoding/keys.js';
+import { dataKey } from '../encoding/keys.js';
 import { crcOfStored, dataKeyLength, decodeKeyMeta } from '../encoding/records.js';
-import type { ExpiryIndex } from '../expiry-index.js';
 import type { CachedKey } from '../overlay/cached-records.js';
 import type { PageView, UnflushedPages } from '../pages/page-store.js';
 import type { KeyMeta, KeyRef } from '../types.js';
 import { hasIndexedPrefix } from './definition.js';
 import { getAll, ReadBatcher, toDocument } from './documents.js';
-import {
-  type DocumentKey,
-  decodeDocumentKey,
-  decodeRow,
-  keyAfter,
-  Posting,
-  type Progress,
-  type Row,
-} from './encoding.js';
-import type { ReplacedRow, Segment } from './segment.js';
-import type { IndexDefinition, IndexLimits, StoredDocument, TermRange } from './types.js';
+import type { DocumentKey } from './encoding.js';
+import type { Checkpoint } from './run/checkpoint.js';
+import type { Run } from './run/run.js';
+import type { RunView } from './run/run-view.js';
+import { INDEX_CHANGED, type Segment } from './segment.js';
+import { locate, type RunState } from './stored-run.js';
+import type { IndexDefinition, StoredDocument } from './types.js';
 
 export interface PendingKey extends DocumentKey {
   /** Null if the key does not exist. Undefined if only its record in the view can tell. */
@@ -53,95 +39,53 @@ export interface PendingKey extends DocumentKey {
   /** The store key and value, if the view lacks them. */
   readonly record?: Buffer | null;
   /** Pages that are newer than the view's instant. See `IndexView.include`. */
-  readonly pages?: UnflushedPages;
+  readonly pages?: UnflushedPages | undefined;
+  /** If true, none of the view's runs has the key. */
+  readonly isNew: boolean;
 }
-
-/** The view cannot be used any more, because the index is being dropped or repaired. */
-export const INDEX_CHANGED = new RkvError('NOT_READY', 'the index has changed during the query');
 
 /** Some buckets under one storage prefix. */
 export interface Part {
   readonly segment: Segment;
   readonly range: BucketRange;
-  readonly generation: number;
+  readonly runs: readonly RunState[];
 }
-
-/** A `broad` view costs more to open. It adds `hasOnlyLiveRows`, and postings in descending order. */
-export type ViewKind = 'ordinary' | 'broad';
-
-interface PostingPage {
-  readonly postings: Posting[];
-  /** How many more were read, which belong to pending keys or to other shards. */
-  readonly skipped: number;
-}
-
-type OnDamage = (segment: Segment, bucket: number) => void;
 
 /** Up to this many keys are read on the event loop if they are cached, which saves a thread-pool call. */
 const MAX_SYNCHRONOUS_READS = 32;
-/** A read runs on past the end of its range, so the first one is small. */
-const FIRST_PAGE_RECORDS = 16;
-const PAGE_GROWTH = 4;
-const MAX_PAGE_RECORDS = 1024;
-const READ_AHEAD_BYTES = 256 * 1024;
-/** A view keeps about this much of the rows that are replaced while it is open. */
-const MAX_REPLACED_BYTES = 8 * 1024 * 1024;
-/** The most that one batch of rows may hold. */
-const ROW_BATCH_BYTES = 2 * 1024 * 1024;
-
-const nextPageRecords = (count: number): number => Math.min(count * PAGE_GROWTH, MAX_PAGE_RECORDS);
 
 export class IndexView {
   readonly pending = new NameMap<PendingKey>();
   readonly buckets: BucketRange;
-  readonly kind: ViewKind;
-  readonly limits: IndexLimits;
-  /** The totals of the stored rows, by bucket. */
-  readonly progress: readonly Progress[];
-  readonly #onDamage: OnDamage;
+  readonly #onRetiredRun: () => void;
   /** Reads the latest pages of documents. */
   readonly #latest: ReadBatcher;
   readonly #shard: ShardAccess;
   readonly #definition: IndexDefinition;
   readonly #parts: readonly Part[];
   readonly #snapshot: StoreSnapshot;
-  readonly #keysOnly: StoreIterator;
-  /**
-   * Null unless the view is broad. A reverse iterator cannot be added to a view later
-   * (docs/internals/storage.md#read-views).
-   */
-  readonly #descendingKeys: StoreIterator | null = null;
-  /** By bucket, a time before which no key or hash field expires. Null unless the view is broad. */
-  readonly #expiryBounds: Float64Array | null = null;
   readonly #unflushedPages: UnflushedPages;
   /** FLUSHDB's watermark of each bucket, or null if there is none. */
   readonly #clearedUpTo: Float64Array | null = null;
-  /** The view's rows of the keys that the indexer has begun to change. Null if the key had none. */
-  readonly #replaced = new NameMap<Row | null | 'in-view'>();
-  #replacedBytes = 0;
-  #hasStoppedTracking = false;
 
-  /** Must be called between two log entries, with parts that are ready, in bucket order. */
+  /**
+   * Must be called between two log entries, with parts that are ready, in bucket order.
+   *
+   * @param onRetiredRun - Called if closing the view allows a run to be deleted.
+   */
   constructor(
-    shard: ShardAccess & { readonly expiryIndex: ExpiryIndex },
+    shard: ShardAccess,
     buckets: BucketRange,
     parts: readonly Part[],
-    kind: ViewKind,
-    limits: IndexLimits,
-    onDamage: OnDamage,
+    onRetiredRun: () => void,
   ) {
     const { store, pages, overlay } = shard.context;
-    this.kind = kind;
-    this.limits = limits;
-    this.#onDamage = onDamage;
+    this.#onRetiredRun = onRetiredRun;
     this.#latest = new ReadBatcher(store);
     this.#shard = shard;
     this.#definition = (parts[0] as Part).segment.definition;
     this.buckets = buckets;
     this.#parts = parts;
-    this.progress = parts.flatMap(
-      ({ segment, range }) => segment.progress.slice(range.first, range.last + 1) as Progress[],
-    );
     this.#unflushedPages = pages.unflushed();
     for (const { segment, range } of parts) {
       for (const mark of segment.marks.values())
@@ -156,50 +100,17 @@ export class IndexView {
         shard.counters.clearedUpTo(bucket, 0),
       );
     this.#snapshot = store.snapshot();
-    const allKeys = { ...INDEX_RANGE, keysOnly: true, readAheadBytes: READ_AHEAD_BYTES };
-    this.#keysOnly = this.#snapshot.iterate(allKeys);
-    if (kind === 'broad') {
-      this.#descendingKeys = this.#snapshot.iterate({ ...allKeys, reverse: true });
-      this.#expiryBounds = shard.expiryIndex.copyBounds();
-    }
-    for (const { segment } of parts) {
-      this.#track(segment.replacing);
-      this.#replacedBytes = 0;
-      segment.readers.add(this.#onReplacing);
-    }
+    for (const { runs } of parts) for (const { stored } of runs) stored.readers++;
   }
 
-  readonly #onReplacing = (rows: readonly ReplacedRow[]): void => {
-    if (this.#replaced.size < this.limits.viewReplacedKeys) this.#track(rows);
-    else this.#hasStoppedTracking = true;
-  };
-
-  /**
-   * A batch that was being written when the view was opened may or may not be in it. Its old rows are
-   * always kept, so that the rows agree with `progress`. Those of later batches can be read again.
-   */
-  #track(rows: readonly ReplacedRow[]): void {
-    const hasRoom = this.#replacedBytes < MAX_REPLACED_BYTES;
-    for (const { key, old } of rows) {
-      if (this.#replaced.has(key)) continue;
-      this.#replaced.set(key, old && (hasRoom ? old.row : 'in-view'));
-      this.#replacedBytes += old?.bytes ?? 0;
-    }
-  }
-
-  /** Returns where the view's row of a key is, or undefined if it is still in the live store. */
-  #replacedRow(key: ByteKey): Row | null | 'in-view' | undefined {
-    const row = this.#replaced.get(key);
-    return row === undefined && this.#hasStoppedTracking ? 'in-view' : row;
-  }
-
+  /** @param pages - Given if the change is newer than the view, whose runs may then be outdated. */
   #addDirty(cachedKey: CachedKey, pages?: UnflushedPages): void {
     if (!this.covers(cachedKey)) return;
-    const { bucket, key, meta, record } = cachedKey;
-    this.pending.set(
-      key,
-      pages ? { bucket, key, meta, record, pages } : { bucket, key, meta, record },
-    );
+    const { bucket, key, meta, record, storedType } = cachedKey;
+    const isNew =
+      this.pending.get(key)?.isNew ??
+      (pages === undefined && this.#segment(bucket).isUnindexed(cachedKey, storedType));
+    this.pending.set(key, { bucket, key, meta, record, pages, isNew });
   }
 
   /** Whether the key would be in the index if it had the right type. */
@@ -229,145 +140,44 @@ export class IndexView {
     return this.#clearedUpTo !== null && revision <= (this.#clearedUpTo[bucket] as number);
   }
 
-  get hasClearedKeys(): boolean {
-    return this.#clearedUpTo?.some((revision) => revision >= 0) ?? false;
-  }
-
-  progressOf(bucket: number): Progress {
-    return this.progress[bucket - this.buckets.first] as Progress;
-  }
-
   /**
-   * If true, none of the bucket's rows is cleared, or has anything that expires up to `time`. This says
-   * nothing about the rows of pending keys.
+   * Returns the stored runs, without the documents that are deleted, pending, removed by FLUSHDB or
+   * outside the view's buckets. Expired documents remain. Call it after `include`.
+   *
+   * @throws `INDEX_CHANGED` if a block is damaged, which starts a repair. So may any read of a run.
    */
-  hasOnlyLiveRows(bucket: number, time: number): boolean {
-    if ((this.#clearedUpTo?.[bucket] ?? -1) >= 0) return false;
-    // The bound alone would be enough. But keys outside the index lower it too, such as those of a cache,
-    // and only a leader raises it again. `expiring` spares an index without expiries from both.
-    return this.progressOf(bucket).expiring === 0 || (this.#expiryBounds?.[bucket] ?? 0) > time;
-  }
-
-  /** About how many rows the index has. */
-  get estimatedRows(): number {
-    return this.progress.reduce((rows, { documents }) => rows + documents, 0);
-  }
-
-  /** How many rows to read at once. */
-  get #rowsPerBatch(): number {
-    const counts = this.#parts.map(({ segment, range }) =>
-      segment.rowsThatFit(ROW_BATCH_BYTES, range),
-    );
-    return Math.min(MAX_PAGE_RECORDS, ...counts);
-  }
-
-  /** Yields the postings in the ranges, except for those of pending keys. A page may be empty. */
-  async *postings(
-    ranges: readonly TermRange[],
-    within?: BucketRange,
-  ): AsyncGenerator<Posting[], void> {
-    for (const { segment, range: buckets } of this.#partsWithin(within)) {
-      for (const terms of ranges) {
-        for await (const page of this.#postingKeys(segment.keys.postings(terms, buckets)))
-          yield this.#toPostings(page, buckets);
+  async runs(checkpoint: Checkpoint = () => undefined): Promise<RunView[]> {
+    const views: RunView[] = [];
+    const changed = [...this.pending.values()].filter(({ isNew }) => !isNew);
+    for (const { runs, range } of this.#parts) {
+      const own = changed.filter(({ bucket }) => contains(range, bucket));
+      const outdated = await locate(runs, own, checkpoint);
+      for (const { stored, deleted } of runs) {
+        if (stored.buckets.last < range.first || stored.buckets.first > range.last) continue;
+        const hidden = await this.#findCleared(stored.run, checkpoint);
+        for (const located of outdated) if (located.stored === stored) hidden.push(located.doc);
+        views.push((await stored.view(range, deleted, checkpoint)).without(hidden));
       }
     }
+    return views;
   }
 
-  /**
-   * Like `postings`, but returns runs that are each sorted by term. A shard that was merged from two has
-   * two runs. Read one run after the other.
-   *
-   * @param isDescending - Needs a broad view.
-   */
-  *sortedPostings(terms: TermRange, isDescending: boolean): Generator<AsyncGenerator<PostingPage>> {
-    for (const part of this.#parts) yield this.#sortedRun(part, terms, isDescending);
-  }
-
-  async *#sortedRun({ segment, range: buckets }: Part, terms: TermRange, isDescending: boolean) {
-    const range = segment.keys.postings(terms, buckets);
-    const pages = isDescending ? this.#descendingPostingKeys(range) : this.#postingKeys(range);
-    for await (const page of pages) {
-      const postings = this.#toPostings(page, buckets);
-      yield { postings, skipped: page.length - postings.length };
-    }
-  }
-
-  #toPostings(storeKeys: readonly Uint8Array[], buckets: BucketRange): Posting[] {
-    const postings: Posting[] = [];
-    for (const storeKey of storeKeys) {
-      const posting = new Posting(storeKey);
-      if (contains(buckets, posting.bucket) && !this.pending.has(posting.key))
-        postings.push(posting);
-    }
-    return postings;
-  }
-
-  /** Yields the rows of the keys that are not pending, by bucket and key. A page may be empty. */
-  async *rows(within?: BucketRange): AsyncGenerator<Row[], void> {
-    for (const { segment, range } of this.#partsWithin(within)) {
-      for await (const page of this.#pages(segment.keys.buckets('rows', range))) {
-        const rows: Row[] = [];
-        for (const [storeKey, stored] of page) {
-          const document = decodeDocumentKey(storeKey);
-          if (!this.pending.has(document.key))
-            rows.push(decodeRow(storeKey, stored, document) ?? this.#failDamaged(document.bucket));
-        }
-        yield rows;
+  async #findCleared(run: Run, checkpoint: Checkpoint): Promise<number[]> {
+    const cleared: number[] = [];
+    if (!this.#clearedUpTo?.some((revision) => revision >= run.header.minRevision)) return cleared;
+    let doc = 0;
+    for await (const page of run.documents()) {
+      for (const { bucket, revision } of page) {
+        if (this.isCleared(bucket, revision)) cleared.push(doc);
+        doc++;
       }
+      await checkpoint();
     }
+    return cleared;
   }
 
   /**
-   * Yields the rows of keys that are not pending, in the same order and in batches.
-   *
-   * @throws `INDEX_CHANGED` if one is missing or damaged, which starts a repair.
-   */
-  async *rowsOf(keys: readonly DocumentKey[]): AsyncGenerator<Row[], void> {
-    const count = this.#rowsPerBatch;
-    for (let start = 0; start < keys.length; start += count) {
-      const batch = keys.slice(start, start + count);
-      const rows = await this.#findRows(batch);
-      yield rows.map((row, i) => row ?? this.#failDamaged((batch[i] as DocumentKey).bucket));
-    }
-  }
-
-  /** Yields the rows that pending keys still have. */
-  async *outdatedRows(): AsyncGenerator<Row[], void> {
-    const pending = [...this.pending.values()];
-    const count = this.#rowsPerBatch;
-    for (let start = 0; start < pending.length; start += count)
-      yield (await this.#findRows(pending.slice(start, start + count))).filter(
-        (row) => row !== null,
-      );
-  }
-
-  async #findRows(keys: readonly DocumentKey[]): Promise<(Row | null)[]> {
-    const storeKeys = keys.map(({ bucket, key }) =>
-      this.#segment(bucket).keys.record('rows', bucket, key),
-    );
-    const { records } = this.#shard.context;
-    const values = await this.#readLive(storeKeys, (i, stored) => {
-      // A row that is being replaced or cleared could enter the cache after the writer has removed it.
-      if (this.#replacedRow((keys[i] as DocumentKey).key) === undefined && this.#isValid)
-        records.set(storeKeys[i] as Buffer, stored);
-    });
-    // Looked up after the read, because the indexer may have written its batch in the meantime.
-    const replaced = keys.map(({ key }) => this.#replacedRow(key));
-    if (replaced.includes('in-view'))
-      await this.#reread(storeKeys, values, (i) => replaced[i] === 'in-view');
-    return keys.map((document, i) => {
-      const [old, stored] = [replaced[i], values[i]];
-      if (old !== undefined && old !== 'in-view') return old;
-      if (stored === undefined) return null;
-      return (
-        decodeRow(storeKeys[i] as Buffer, stored, document) ?? this.#failDamaged(document.bucket)
-      );
-    });
-  }
-
-  /**
-   * Reads the records of pending keys, or of keys with these rows.
+   * Reads the records of pending keys, or of documents of the view's runs.
    *
    * @returns Null for a pending key that does not exist, or is not of the index's type.
    */
@@ -409,21 +219,15 @@ export class IndexView {
 
   /** @throws `INDEX_CHANGED` if records that the query has read may have been deleted before. */
   assertValid(): void {
-    if (!this.#isValid) throw INDEX_CHANGED;
-  }
-
-  get #isValid(): boolean {
-    return (
-      !this.#shard.detached &&
-      this.#parts.every(({ segment, generation }) => segment.generation === generation)
-    );
+    const isLive = this.#parts.every(({ segment }) => segment.state === 'live');
+    if (this.#shard.detached || !isLive) throw INDEX_CHANGED;
   }
 
   /** No read may be running. */
   async close(): Promise<void> {
-    for (const { segment } of this.#parts) segment.readers.delete(this.#onReplacing);
-    await this.#keysOnly.close();
-    await this.#descendingKeys?.close();
+    for (const { runs } of this.#parts) for (const { stored } of runs) stored.readers--;
+    const retired = this.#parts.flatMap(({ segment }) => segment.retired);
+    if (retired.some(({ stored }) => stored.readers === 0)) this.#onRetiredRun();
     await this.#snapshot.close();
   }
 
@@ -438,15 +242,6 @@ export class IndexView {
     return toDocument(this.#storagePrefix(document.bucket), document, meta, stored, view);
   }
 
-  #partsWithin(buckets: BucketRange | undefined): readonly Part[] {
-    if (buckets === undefined) return this.#parts;
-    return this.#parts.flatMap((part) => {
-      const first = Math.max(part.range.first, buckets.first);
-      const last = Math.min(part.range.last, buckets.last);
-      return first <= last ? { ...part, range: { first, last } } : [];
-    });
-  }
-
   #segment(bucket: number): Segment {
     const part = this.#parts.find(({ range }) => bucket <= range.last) ?? this.#parts.at(-1);
     return (part as Part).segment;
@@ -456,56 +251,7 @@ export class IndexView {
     return this.#segment(bucket).keys.storagePrefix;
   }
 
-  async *#pages(range: StoreRange): AsyncGenerator<StorePage, void> {
-    const iterator = this.#snapshot.iterate({ ...range, readAheadBytes: READ_AHEAD_BYTES });
-    try {
-      for (let count = FIRST_PAGE_RECORDS; ; count = nextPageRecords(count)) {
-        const page = await iterator.next(count);
-        if (page.length === 0) return;
-        yield page;
-      }
-    } finally {
-      await iterator.close();
-    }
-  }
-
-  /**
-   * Reads through one iterator that omits the values. The view's own would create a buffer for each,
-   * which costs as much as the key. Several ranges can be read by turns, but not concurrently.
-   */
-  async *#postingKeys({ gte, lt }: StoreRange): AsyncGenerator<Uint8Array[], void> {
-    let from = gte;
-    for (let count = FIRST_PAGE_RECORDS; ; count = nextPageRecords(count)) {
-      this.#keysOnly.seek(from);
-      const keys = (await this.#keysOnly.next(count)).map(([storeKey]) => storeKey);
-      const inRange = partitionPoint(
-        keys.length,
-        (i) => Buffer.compare(keys[i] as Uint8Array, lt) < 0,
-      );
-      if (inRange > 0) yield keys.slice(0, inRange);
-      if (inRange < keys.length || keys.length === 0) return;
-      from = keyAfter(keys.at(-1) as Uint8Array);
-    }
-  }
-
-  async *#descendingPostingKeys({ gte, lt }: StoreRange): AsyncGenerator<Uint8Array[], void> {
-    const iterator = this.#descendingKeys;
-    assert(iterator !== null, 'only a broad view reads in descending order');
-    // `lt` is no posting's key, so the first key is below it.
-    iterator.seek(lt);
-    for (let count = FIRST_PAGE_RECORDS; ; count = nextPageRecords(count)) {
-      const keys = (await iterator.next(count)).map(([storeKey]) => storeKey);
-      const inRange = keys.filter((storeKey) => Buffer.compare(storeKey, gte) >= 0);
-      if (inRange.length > 0) yield inRange;
-      if (inRange.length < keys.length || keys.length === 0) return;
-    }
-  }
-
-  /** @param onRead - Called for each record that the thread pool has read, and that is not cached therefore. */
-  async #readLive(
-    storeKeys: readonly Buffer[],
-    onRead?: (i: number, stored: Uint8Array) => void,
-  ): Promise<(Uint8Array | undefined)[]> {
+  async #readLive(storeKeys: readonly Buffer[]): Promise<(Uint8Array | undefined)[]> {
     const { store, points, records } = this.#shard.context;
     const values: (Uint8Array | undefined)[] = storeKeys.map((storeKey) => records.get(storeKey));
     if (!values.includes(undefined)) return values;
@@ -521,10 +267,7 @@ export class IndexView {
     if (cold.length > 0) {
       const coldKeys = cold.map((i) => storeKeys[i] as Buffer);
       const read = await (isFew ? points.getMany(coldKeys) : getAll(store, coldKeys));
-      for (const [at, i] of cold.entries()) {
-        values[i] = read[at];
-        if (read[at] !== undefined) onRead?.(i, read[at]);
-      }
+      for (const [at, i] of cold.entries()) values[i] = read[at];
     }
     return values;
   }
@@ -543,8 +286,7 @@ export class IndexView {
 
   #failDamaged(bucket: number): never {
     this.assertValid();
-    this.#onDamage(this.#segment(bucket), bucket);
-    throw INDEX_CHANGED;
+    return this.#segment(bucket).fail();
   }
 
   #failCorrupt(reason: string): never {

@@ -1,42 +1,34 @@
 /**
  * Verifies a replica's indexes against its keys. No digest covers them, because replicas index at
- * different speeds, and a lost record would be a silently wrong answer. Three sums must match in each
- * bucket:
+ * different speeds, and a lost record would be a silently wrong answer. The manifest's totals of each
+ * bucket must match both sides:
  *
- * 1. The checksums of the covered keys, and those that the rows have recorded. Marked keys are left out
- *    of both. This finds a lost marker, and a missing or stale row.
- * 2. The postings that the rows list, and the sum in the progress record.
- * 3. The stored postings, and that same sum. This finds a missing or leaked posting.
+ * 1. The checksums of the covered keys, where a marked key counts as what the runs have for it. This
+ *    finds a lost marker, and a missing, stale or duplicate document.
+ * 2. The documents in the runs. That check reads every block, and so finds those that are damaged.
  *
- * A mismatch rebuilds the bucket's part of the index. It does not quarantine the replica, because a bug
+ * A mismatch makes the node fill the segment again. It does not quarantine the replica, because a bug
  * in the indexer would then take away every replica at once. The sums cannot find a wrong analysis.
  */
 
 import { asBuffer } from '../../../common/bytes.js';
 import { digestPlus } from '../../../common/integers.js';
-import { NameSet } from '../../../common/map-key.js';
+import { NameMap } from '../../../common/map-key.js';
 import type { Slicer, Steps } from '../../../common/steps.js';
-import { type BucketRange, contains, type Span } from '../../../shard/descriptor.js';
+import { type BucketRange, contains } from '../../../shard/descriptor.js';
 import type { GroupId } from '../../../shard/ids.js';
-import { BUCKETS } from '../../../shard/slot.js';
 import { readPages, type StoreRange, type StoreSnapshot } from '../../engine/ordered-store.js';
 import type { StoreContext } from '../context.js';
 import { DATA_KEY_HEADER_BYTES } from '../encoding/keys.js';
-import { crcOfStored, decodeKeyMeta } from '../encoding/records.js';
+import { decodeKeyMeta } from '../encoding/records.js';
 import { readReplica } from '../node-records.js';
 import { coveredRanges } from './definition.js';
-import {
-  decodeDocumentKey,
-  decodeRow,
-  hasReached,
-  isExpiring,
-  openRecord,
-  Posting,
-  type Progress,
-  sealRecord,
-} from './encoding.js';
+import { type DocumentKey, decodeMarker, openRecord, type SegmentKeys } from './encoding.js';
 import type { IndexStore } from './index-store.js';
-import { readSegment, type Segment } from './segment.js';
+import { countDocument, type Totals } from './manifest.js';
+import { hasBit } from './run/bitmap.js';
+import { INDEX_CHANGED, readSegment, type Segment, snapshotContext } from './segment.js';
+import { locate } from './stored-run.js';
 
 const PAGE_RECORDS = 1000;
 const READ_AHEAD_BYTES = 256 * 1024;
@@ -46,7 +38,7 @@ const RECORD_COST_BYTES = 128;
 const MAX_MARKERS = 10_000;
 
 export interface IndexScrubOptions {
-  /** The postings of a span are verified if this includes its first bucket, since that reads them all. */
+  /** The runs of a span are verified if this includes its first bucket, since that reads them all. */
   readonly buckets: BucketRange;
   readonly slicer: Slicer;
   /** Waits for the rate limit. */
@@ -56,7 +48,7 @@ export interface IndexScrubOptions {
 
 const STOPPED = new Error('the scrub has been stopped');
 
-/** Starts a repair of each bucket that it finds damaged. */
+/** Starts a repair of each segment that it finds damaged. */
 export async function scrubIndexes(
   context: StoreContext,
   indexes: IndexStore,
@@ -70,12 +62,9 @@ export async function scrubIndexes(
       for (const span of descriptor.spans) {
         const live = indexes.segment(span.storagePrefix, id);
         if (live === undefined) continue;
-        const stored = await readSegment(snapshot, live.keys);
-        const scrub = stored && new SegmentScrub(snapshot, stored, options);
         const isCleared = (bucket: number) => counts.clearedUpTo(bucket, 0) >= 0;
-        for (const bucket of (await scrub?.findDamage(span, isCleared)) ?? []) {
-          indexes.repair(live, bucket);
-        }
+        const scrub = new SegmentScrub(snapshot, options);
+        if (!(await scrub.isIntact(live.keys, span.range, isCleared))) live.reportDamage();
       }
     } catch (error) {
       if (error !== STOPPED) throw error;
@@ -88,94 +77,76 @@ export async function scrubIndexes(
 
 class SegmentScrub {
   readonly #snapshot: StoreSnapshot;
-  /** As the snapshot has it. */
-  readonly #segment: Segment;
   readonly #options: IndexScrubOptions;
 
-  constructor(snapshot: StoreSnapshot, segment: Segment, options: IndexScrubOptions) {
+  constructor(snapshot: StoreSnapshot, options: IndexScrubOptions) {
     this.#snapshot = snapshot;
-    this.#segment = segment;
     this.#options = options;
   }
 
   /** @param isCleared - Whether the bucket has keys that FLUSHDB has removed. A backfill skips those. */
-  async findDamage({ range }: Span, isCleared: (bucket: number) => boolean): Promise<Set<number>> {
+  async isIntact(
+    keys: SegmentKeys,
+    range: BucketRange,
+    isCleared: (bucket: number) => boolean,
+  ): Promise<boolean> {
     const { buckets } = this.#options;
-    const damaged = new Set<number>();
-    const sums = contains(buckets, range.first) ? await this.#sumPostings() : null;
-    for (let bucket = range.first; bucket <= range.last; bucket++) {
-      const progress = this.#segment.progress[bucket];
-      if (progress === undefined || progress.phase === 'clearing') continue;
-      if (sums !== null && sums[bucket] !== progress.postingSum) damaged.add(bucket);
-      else if (
-        contains(buckets, bucket) &&
-        !isCleared(bucket) &&
-        !(await this.#isIntact(bucket, progress))
-      )
-        damaged.add(bucket);
-    }
-    return damaged;
-  }
-
-  async #sumPostings(): Promise<Float64Array> {
-    const sums = new Float64Array(BUCKETS);
-    await this.#forEach(this.#segment.keys.tables('postings'), (storeKey) => {
-      const { bucket } = new Posting(storeKey);
-      // Computed from the key, which is all that a query reads.
-      sums[bucket] = digestPlus(sums[bucket] as number, crcOfStored(sealRecord(storeKey)));
-    });
-    return sums;
-  }
-
-  async #isIntact(bucket: number, progress: Progress): Promise<boolean> {
-    const { keys, definition } = this.#segment;
-    const only = { first: bucket, last: bucket };
-    const marked = new NameSet();
-    let hasBadRecord = false;
-    await this.#forEach(keys.buckets('markers', only), (storeKey, stored) => {
-      hasBadRecord ||= openRecord(storeKey, stored) === null;
-      if (marked.size <= MAX_MARKERS) marked.add(decodeDocumentKey(storeKey).key);
-    });
-    if (marked.size > MAX_MARKERS) return !hasBadRecord;
-
-    let rowCount = 0;
-    let expiring = 0;
-    let rowSum = 0;
-    let postingSum = 0;
-    await this.#forEach(keys.buckets('rows', only), function* (storeKey, stored) {
-      const row = decodeRow(storeKey, stored);
-      rowCount++;
-      if (row !== null && isExpiring(row)) expiring++;
-      if (row === null) hasBadRecord = true;
-      else if (hasReached(progress, row.key) && !marked.has(row.key))
-        rowSum = digestPlus(rowSum, row.crc);
-      for (const term of row?.terms ?? []) {
-        const posting = keys.posting(term, bucket, row?.key ?? '');
-        postingSum = digestPlus(postingSum, crcOfStored(sealRecord(posting)));
-        yield;
+    const context = snapshotContext(this.#snapshot);
+    const read = async (storeKey: Buffer): Promise<Uint8Array | undefined> => {
+      const stored = await context.read(storeKey);
+      await this.#pause(RECORD_COST_BYTES + (stored?.length ?? 0));
+      return stored;
+    };
+    try {
+      const segment = await readSegment(keys, { ...context, read });
+      if (segment === null) return true;
+      if (segment.state === 'damaged') return false;
+      if (contains(buckets, range.first) && !(await runsMatchTotals(segment))) return false;
+      for (const bucket of segment.bucketsIn('ready')) {
+        if (!contains(range, bucket) || !contains(buckets, bucket) || isCleared(bucket)) continue;
+        if (!(await this.#keysMatchTotals(segment, bucket))) return false;
       }
-    });
+      return true;
+    } catch (error) {
+      if (error !== INDEX_CHANGED) throw error;
+      return false;
+    }
+  }
 
-    let keySum = 0;
+  async #keysMatchTotals(segment: Segment, bucket: number): Promise<boolean> {
+    const { keys, definition, progress, runs } = segment;
+    const marked = new NameMap<DocumentKey>();
+    await this.#forEach(keys.markers({ first: bucket, last: bucket }), (storeKey, stored) => {
+      if (openRecord(storeKey, stored) === null) segment.fail();
+      const marker = decodeMarker(storeKey);
+      if (marked.size <= MAX_MARKERS) marked.set(marker.key, marker);
+    });
+    if (marked.size > MAX_MARKERS) return true;
+    let digest = 0;
+    for (const { crc } of await locate(runs, [...marked.values()], () => undefined))
+      digest = digestPlus(digest, crc);
     for (const range of coveredRanges(definition, keys.storagePrefix, bucket)) {
       await this.#forEach(range, (storeKey, stored) => {
         const key = asBuffer(storeKey).toString('latin1', DATA_KEY_HEADER_BYTES);
         // The scrub of the data reports a damaged key.
         const meta = decodeKeyMeta(storeKey, stored);
-        if (meta?.type === definition.keyType && hasReached(progress, key) && !marked.has(key))
-          keySum = digestPlus(keySum, meta.crc);
+        if (meta?.type === definition.keyType && !marked.has(key))
+          digest = digestPlus(digest, meta.crc);
       });
     }
-    const hasAllRows =
-      rowCount === progress.documents + progress.failures && expiring === progress.expiring;
-    return !hasBadRecord && hasAllRows && keySum === rowSum && postingSum === progress.postingSum;
+    return digest === progress[bucket]?.digest;
+  }
+
+  async #pause(bytes: number): Promise<void> {
+    await this.#options.throttle(bytes);
+    if (this.#options.stopped()) throw STOPPED;
   }
 
   async #forEach(
     range: StoreRange,
-    visit: (storeKey: Uint8Array, stored: Uint8Array) => Steps | undefined,
+    visit: (storeKey: Uint8Array, stored: Uint8Array) => void,
   ): Promise<void> {
-    const { slicer, throttle, stopped } = this.#options;
+    const { slicer, stopped } = this.#options;
     const pages = readPages(
       this.#snapshot,
       { ...range, readAheadBytes: READ_AHEAD_BYTES },
@@ -187,14 +158,32 @@ class SegmentScrub {
         (function* (): Steps {
           for (const [storeKey, stored] of page) {
             bytes += RECORD_COST_BYTES + storeKey.length + stored.length;
-            yield* visit(storeKey, stored) ?? [];
+            visit(storeKey, stored);
             yield;
           }
         })(),
       );
-      await throttle(bytes);
-      if (stopped()) throw STOPPED;
+      await this.#pause(bytes);
     }
     if (stopped()) throw STOPPED;
   }
+}
+
+async function runsMatchTotals({ runs, progress }: Segment): Promise<boolean> {
+  const totals: Totals[] = progress.map(() => ({ documents: 0, failures: 0, digest: 0 }));
+  for (const { stored, deleted } of runs) {
+    let doc = 0;
+    for await (const page of stored.run.documents())
+      for (const ref of page)
+        if (!hasBit(deleted, doc++)) countDocument(totals[ref.bucket]!, ref, 1);
+    await stored.run.verify();
+  }
+  return totals.every(({ documents, failures, digest }, bucket) => {
+    const expected = progress[bucket] ?? { documents: 0, failures: 0, digest: 0 };
+    return (
+      documents === expected.documents &&
+      failures === expected.failures &&
+      digest === expected.digest
+    );
+  });
 }

@@ -7,7 +7,7 @@ import type { KeyMeta, KeyRef } from '../types.js';
 import { hasIndexedPrefix } from './definition.js';
 import { type SegmentKeys, sealRecord } from './encoding.js';
 import { markMemory, type Segment } from './segment.js';
-import type { IndexDefinition, IndexId } from './types.js';
+import type { IndexDefinition, IndexId, IndexLimits } from './types.js';
 
 const NONE: readonly Segment[] = [];
 /** The segments divide this share of the marks' memory, which each may use even if others have the rest. */
@@ -15,20 +15,33 @@ const GUARANTEED_SHARE = 1 / 4;
 /** A marker's key and value, without the document's key. */
 const MARKER_BYTES = 24;
 
+const covers = (segment: Segment, storagePrefix: StoragePrefix, ref: KeyRef): boolean =>
+  ref.database === 0 &&
+  segment.keys.storagePrefix === storagePrefix &&
+  segment.isMaintained(ref.bucket) &&
+  hasIndexedPrefix(segment.definition, ref.key);
+
 export class SegmentTable {
   /** The indexes that every local bucket should have. */
   readonly definitions = new Map<IndexId, IndexDefinition>();
   /** Segments without a definition record, whose other records have yet to be deleted. */
   readonly garbage: SegmentKeys[] = [];
+  /**
+   * The garbage found in the store, for which no flush writes markers. It may still have the definition
+   * record of cluster version 14, so the next flush deletes that. After a rollback, the older build
+   * would otherwise answer from an index that lacks the keys of that flush.
+   */
+  readonly unrevoked = new Set<SegmentKeys>();
   /** The storage prefixes whose segments are all in `all` or `garbage`. */
   readonly loadedPrefixes = new Set<StoragePrefix>();
   /** The last flush that has reached the store. */
   writtenFlush = 0;
   #all: readonly Segment[] = NONE;
-  readonly #markMemoryBytes: number;
+  readonly #limits: IndexLimits;
+  #needsFlush = false;
 
-  constructor(markMemoryBytes: number) {
-    this.#markMemoryBytes = markMemoryBytes;
+  constructor(limits: IndexLimits) {
+    this.#limits = limits;
   }
 
   /** Never modified in place, so it can be iterated across an await. */
@@ -52,7 +65,7 @@ export class SegmentTable {
 
   /** Stops maintaining a segment. Its definition record must be deleted before the next flush. */
   discard(segment: Segment): void {
-    segment.generation++;
+    segment.state = 'discarded';
     this.#all = this.#all.filter((other) => other !== segment);
     this.garbage.push(segment.keys);
   }
@@ -66,6 +79,38 @@ export class SegmentTable {
     return bytes;
   }
 
+  /** Whether so many documents are dirty that analyzing them would slow down every query. */
+  get needsFlush(): boolean {
+    return this.#needsFlush;
+  }
+
+  /**
+   * Counts a change in the overlay toward the backlog.
+   *
+   * @param counted - What the key was if it has changed since the last flush began, or else undefined.
+   */
+  onDirty(
+    storagePrefix: StoragePrefix,
+    ref: KeyRef,
+    counted: KeyMeta | null | undefined,
+    meta: KeyMeta | null,
+  ): void {
+    for (const segment of this.#all) {
+      if (!covers(segment, storagePrefix, ref)) continue;
+      const before = counted === undefined ? 0 : segment.weigh(counted);
+      segment.dirtyWeight = Math.max(0, segment.dirtyWeight + segment.weigh(meta) - before);
+      this.#needsFlush ||= segment.dirtyWeight >= this.#limits.delayWritesBytes / 2;
+    }
+  }
+
+  /** Call when a flush has taken the overlay's changes, and before it marks them. */
+  beginFlush(batch: BatchBuilder): void {
+    this.#needsFlush = false;
+    for (const segment of this.#all) segment.dirtyWeight = 0;
+    for (const keys of this.unrevoked) for (const storeKey of keys.definitions) batch.del(storeKey);
+    this.unrevoked.clear();
+  }
+
   /**
    * Adds a key's markers to a flush's batch.
    *
@@ -76,20 +121,21 @@ export class SegmentTable {
     batch: BatchBuilder,
     flushNumber: number,
     storagePrefix: StoragePrefix,
-    { bucket, database, key }: KeyRef,
+    ref: KeyRef,
     meta: KeyMeta | null,
     storedType: number | null,
   ): void {
     for (const segment of this.#all) {
       const { keyType } = segment.definition;
       if (storedType !== keyType && meta?.type !== keyType) continue;
-      if (database !== 0 || segment.keys.storagePrefix !== storagePrefix) continue;
-      if (!segment.isMaintained(bucket) || !hasIndexedPrefix(segment.definition, key)) continue;
-      const storeKey = segment.keys.record('markers', bucket, key);
+      if (!covers(segment, storagePrefix, ref)) continue;
+      const { bucket, key } = ref;
+      const storeKey = segment.keys.marker(bucket, key);
       batch.put(storeKey, sealRecord(storeKey));
-      if (this.hasRoomForMark(segment, key) || segment.marks.has(key))
-        segment.setMark({ bucket, key, flushNumber, meta });
-      else {
+      if (this.hasRoomForMark(segment, key) || segment.marks.has(key)) {
+        const isNew = segment.isUnindexed(ref, storedType);
+        segment.setMark({ bucket, key, flushNumber, meta, isNew, weight: segment.weigh(meta) });
+      } else {
         const cursor = segment.unloaded?.cursor ?? null;
         segment.unloaded = { cursor, needsAnotherPass: cursor !== null, hasOverflowed: true };
       }
@@ -98,7 +144,7 @@ export class SegmentTable {
 
   /** Whether the segment may keep another mark in memory. One without marks always may. */
   hasRoomForMark(segment: Segment, key: ByteKey): boolean {
-    const limit = this.#markMemoryBytes;
+    const limit = this.#limits.markMemoryBytes;
     if (segment.markBytes <= (GUARANTEED_SHARE * limit) / this.#all.length) return true;
     let bytes = markMemory(key);
     for (const { markBytes } of this.#all) bytes += markBytes;

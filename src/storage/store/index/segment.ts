@@ -1,53 +1,33 @@
 /** The in-memory state of one index under one storage prefix. */
 
 import type { ByteKey } from '../../../common/bytes.js';
+import { RkvError } from '../../../common/errors.js';
 import { NameMap } from '../../../common/map-key.js';
-import type { BucketRange } from '../../../shard/descriptor.js';
 import { BUCKETS } from '../../../shard/slot.js';
 import {
-  type BatchBuilder,
   type OrderedStore,
   readFirstPage,
-  readPages,
   type StoreRange,
   type StoreSnapshot,
 } from '../../engine/ordered-store.js';
 import { totalBytes } from '../encoding/records.js';
 import type { KeyMeta } from '../types.js';
 import { decodeDefinition } from './definition.js';
-import {
-  type DocumentKey,
-  decodeDocumentKey,
-  decodeProgress,
-  encodeProgress,
-  INDEX_TABLES,
-  openRecord,
-  type Progress,
-  type Row,
-  SegmentKeys,
-  sealRecord,
-  tableOf,
-} from './encoding.js';
+import { type DocumentKey, openRecord, SegmentKeys } from './encoding.js';
+import { type Manifest, openManifest, type Progress } from './manifest.js';
+import { type RunSource, type RunState, StoredRun, toEntry } from './stored-run.js';
 import type { IndexDefinition } from './types.js';
 
-/** The in-memory copy of a marker: the key has changed in the store since its row was written. */
+/** The in-memory copy of a marker: the key has changed in the store since it was indexed. */
 export interface Mark extends DocumentKey {
   /** The flush that wrote the marker last. 0 if the mark was loaded from the store. */
   readonly flushNumber: number;
   /** The key's metadata as of that flush. Null if it was deleted, and undefined if unknown. */
   readonly meta: KeyMeta | null | undefined;
-}
-
-/** A row as the store holds it. */
-export interface OldRow {
-  readonly row: Row;
-  readonly bytes: number;
-}
-
-/** A key whose row a batch changes, and its row before that batch. */
-export interface ReplacedRow {
-  readonly key: ByteKey;
-  readonly old: OldRow | null;
+  /** If true, no run has the key, which saves looking for it. */
+  readonly isNew: boolean;
+  /** See `Segment.weigh`. */
+  readonly weight: number;
 }
 
 interface UnloadedMarks {
@@ -59,81 +39,141 @@ interface UnloadedMarks {
   hasOverflowed: boolean;
 }
 
+/** A reader cannot go on, because the index is damaged or is being dropped. */
+export const INDEX_CHANGED = new RkvError('NOT_READY', 'the index has changed during the query');
+
 /** The heap that a mark and its metadata take. */
 const MARK_BYTES = 350;
-const TYPICAL_POSTING_BYTES = 48;
-/** Indexing any document costs about as much as analyzing this many bytes. */
+/** Analyzing any document costs about as much as analyzing this many bytes. */
 const DOCUMENT_OVERHEAD_BYTES = 512;
-/** Of a larger hash or JSON document, an index usually needs only a small part. */
-const MAX_DOCUMENT_WEIGHT = 1024 * 1024;
+/** The bounds of `Segment.largeWeight`. */
+const MIN_LARGE_WEIGHT = 16 * 1024;
+const MAX_LARGE_WEIGHT = 8 * 1024 * 1024;
+/** Stands for the backlog while some markers are only on disk. */
+const OVERFLOW_WEIGHT = 32 * 1024 * 1024;
 
 export const markMemory = (key: ByteKey): number => MARK_BYTES + key.length;
 
-/** Estimates the work of indexing a key, in bytes of document. */
-export const documentWeight = (meta: KeyMeta | null | undefined): number =>
-  DOCUMENT_OVERHEAD_BYTES + (meta ? Math.min(totalBytes(meta), MAX_DOCUMENT_WEIGHT) : 0);
+/** How the segments of a node read their runs. */
+export interface SegmentContext extends Pick<RunSource, 'read' | 'cache'> {
+  /** Called when a segment has been found damaged. */
+  readonly onDamage: () => void;
+}
 
 export class Segment {
   readonly keys: SegmentKeys;
   readonly definition: IndexDefinition;
-  /** By bucket. Undefined means that the index has not been started there, and never that it is empty. */
-  readonly progress: (Progress | undefined)[];
+  readonly source: RunSource;
+  /** As in `Manifest`. */
+  progress: (Progress | null)[] = new Array(BUCKETS).fill(null);
+  nextRunId = 1;
+  /** Oldest first. Never modified in place, so a view can keep it. */
+  runs: readonly RunState[] = [];
+  /** The runs that have been replaced. Their blocks are deleted once they have no readers. */
+  retired: readonly RunState[] = [];
+  /** The runs that are being written by a merge, and those whose writing has been given up. */
+  readonly unfinishedRuns = new Set<number>();
+  readonly orphanedRuns = new Set<number>();
   /** Oldest first. */
   readonly marks = new NameMap<Mark>();
   /** The number of `marks` in each bucket. */
   readonly markCounts = new Uint32Array(BUCKETS);
-  /** The `markMemory` and the `documentWeight` of `marks`. */
+  /** The `markMemory` of `marks`. */
   markBytes = 0;
-  #markWeight = 0;
+  /** The weights of `marks`, and of the covered keys that await the next flush. */
+  markWeight = 0;
+  dirtyWeight = 0;
+  /** Counts the marks that were indexed, and the steps of merges, for which marks may be waiting. */
   indexedKeys = 0;
-  /** The average size of a document's postings. */
-  postingBytesPerDocument = 0;
   /** Set if the store may have markers that `marks` lacks. Queries wait until the indexer has loaded them. */
   unloaded: UnloadedMarks | null = null;
-  /** The buckets with damaged records, which the indexer has yet to start clearing. */
-  readonly damaged = new Set<number>();
   /** By bucket: until when the indexer skips it because of damaged data, in monotonic time. */
   readonly setAsideUntil = new Map<number, number>();
-  /** The rows in a batch that is being written. `progress` does not reflect it yet. */
-  replacing: readonly ReplacedRow[] = [];
-  /** Each running query is told of the rows that the indexer is about to replace. */
-  readonly readers = new Set<(rows: readonly ReplacedRow[]) => void>();
-  /** Rises before any bucket's records are cleared, which invalidates the running queries. */
-  generation = 0;
+  /** The indexer discards a damaged segment, and fills a new one. */
+  state: 'live' | 'damaged' | 'discarded' = 'live';
+  readonly #onDamage: () => void;
+  #largeWeight = MAX_LARGE_WEIGHT;
 
-  constructor(keys: SegmentKeys, definition: IndexDefinition, progress = noProgress()) {
+  constructor(keys: SegmentKeys, definition: IndexDefinition, context: SegmentContext) {
     this.keys = keys;
     this.definition = definition;
-    this.progress = progress;
-    this.updateAverages();
+    this.source = { keys, read: context.read, cache: context.cache, fail: () => this.fail() };
+    this.#onDamage = context.onDamage;
+  }
+
+  get manifest(): Manifest {
+    return {
+      nextRunId: this.nextRunId,
+      runs: this.runs.map(toEntry),
+      garbage: [
+        ...this.retired.map(({ stored }) => stored.id),
+        ...this.unfinishedRuns,
+        ...this.orphanedRuns,
+      ],
+      progress: this.progress,
+    };
+  }
+
+  /** Makes the indexer fill the segment again. Queries wait meanwhile. */
+  reportDamage(): void {
+    if (this.state !== 'live') return;
+    this.state = 'damaged';
+    this.#onDamage();
+  }
+
+  fail(): never {
+    this.reportDamage();
+    throw INDEX_CHANGED;
+  }
+
+  /** @param now - Monotonic time. */
+  backlogBytes(now: number): number {
+    let bytes = this.markWeight + this.dirtyWeight;
+    for (const [bucket, until] of this.setAsideUntil)
+      if (until <= now) this.setAsideUntil.delete(bucket);
+    if (this.setAsideUntil.size > 0) {
+      for (const { bucket, weight } of this.marks.values())
+        if (this.setAsideUntil.has(bucket)) bytes -= weight;
+    }
+    return this.unloaded?.hasOverflowed ? Math.max(bytes, OVERFLOW_WEIGHT) : bytes;
+  }
+
+  /** Estimates the work of analyzing a key, in bytes of document. */
+  weigh(meta: KeyMeta | null | undefined): number {
+    if (meta?.type !== this.definition.keyType) return DOCUMENT_OVERHEAD_BYTES;
+    const limit = isCollection(meta) ? this.#largeWeight : MAX_LARGE_WEIGHT;
+    return DOCUMENT_OVERHEAD_BYTES + Math.min(totalBytes(meta), limit);
   }
 
   /**
-   * Estimates the work of indexing the marked keys, in bytes. A kilobyte of text has hundreds of postings,
-   * and writing those takes several times as long as reading the document.
+   * Of a hash with a million fields, an index may need only two. If such a hash weighed its size, every
+   * write to it would start a flush. So large hashes weigh as much as their recent analyses took.
    */
-  get backlogBytes(): number {
-    return this.#markWeight + this.marks.size * this.postingBytesPerDocument;
-  }
-
-  /** Call after `progress` has changed. */
-  updateAverages(): void {
-    let [postings, documents] = [0, 0];
-    for (const progress of this.progress) {
-      postings += progress?.postings ?? 0;
-      documents += progress?.documents ?? 0;
-    }
-    this.postingBytesPerDocument = (TYPICAL_POSTING_BYTES * postings) / Math.max(1, documents);
+  onAnalyzed(meta: KeyMeta, analysisBytes: number): void {
+    if (!isCollection(meta) || totalBytes(meta) <= MIN_LARGE_WEIGHT) return;
+    const weight = Math.max(MIN_LARGE_WEIGHT, analysisBytes, this.#largeWeight >>> 1);
+    this.#largeWeight = Math.min(weight, MAX_LARGE_WEIGHT);
   }
 
   /** Whether flushes must write markers for the bucket. */
   isMaintained(bucket: number): boolean {
     const progress = this.progress[bucket];
-    return progress !== undefined && progress.phase !== 'clearing';
+    return progress !== null && progress?.phase !== 'clearing';
   }
 
   isReady(bucket: number): boolean {
-    return this.progress[bucket]?.phase === 'ready' && !this.damaged.has(bucket);
+    return this.progress[bucket]?.phase === 'ready' && this.state === 'live';
+  }
+
+  /**
+   * Whether the invariant proves that no run has a key. While its bucket is filling, the backfill may be
+   * adding it at this moment.
+   *
+   * @param storedType - The key's type in the store, or null if it is not there.
+   */
+  isUnindexed({ bucket, key }: DocumentKey, storedType: number | null): boolean {
+    if (storedType === this.definition.keyType) return false;
+    return this.isReady(bucket) && this.unloaded === null && !this.marks.has(key);
   }
 
   bucketsIn(phase: Progress['phase']): number[] {
@@ -143,27 +183,13 @@ export class Segment {
     return buckets;
   }
 
-  /** How many rows can be read at once without exceeding `bytes`. At least 1. */
-  rowsThatFit(
-    bytes: number,
-    { first, last }: BucketRange = { first: 0, last: BUCKETS - 1 },
-  ): number {
-    let maxRowBytes = 1;
-    for (let bucket = first; bucket <= last; bucket++)
-      maxRowBytes = Math.max(maxRowBytes, this.progress[bucket]?.maxRowBytes ?? 0);
-    return Math.ceil(bytes / maxRowBytes);
-  }
-
   /** Adds a mark, or replaces the key's earlier one. It goes last, so that hot keys cannot starve the others. */
   setMark(mark: Mark): void {
     const earlier = this.marks.get(mark.key);
-    if (earlier !== undefined) {
-      this.deleteMark(earlier);
-      this.indexedKeys--;
-    }
+    if (earlier !== undefined) this.deleteMark(earlier);
     this.markBytes += markMemory(mark.key);
     (this.markCounts[mark.bucket] as number)++;
-    this.#markWeight += documentWeight(mark.meta);
+    this.markWeight += mark.weight;
     this.marks.set(mark.key, mark);
   }
 
@@ -175,24 +201,13 @@ export class Segment {
   deleteMark(mark: Mark): void {
     if (!this.isLatest(mark)) return;
     this.marks.delete(mark.key);
-    this.indexedKeys++;
     this.markBytes -= markMemory(mark.key);
     (this.markCounts[mark.bucket] as number)--;
-    this.#markWeight -= documentWeight(mark.meta);
+    this.markWeight -= mark.weight;
   }
 }
 
-const noProgress = (): (Progress | undefined)[] => new Array(BUCKETS).fill(undefined);
-
-export function putProgress(
-  batch: BatchBuilder,
-  keys: SegmentKeys,
-  bucket: number,
-  progress: Progress,
-): void {
-  const storeKey = keys.record('progress', bucket);
-  batch.put(storeKey, sealRecord(storeKey, encodeProgress(progress)));
-}
+const isCollection = ({ tree }: KeyMeta): boolean => tree?.stringLength === null;
 
 /** Yields each segment that has a record in the range. It costs one seek per segment. */
 export async function* listSegments(
@@ -208,23 +223,37 @@ export async function* listSegments(
   }
 }
 
+/** Reads through a view of the store, and caches nothing. */
+export const snapshotContext = (snapshot: StoreSnapshot): SegmentContext => ({
+  read: async (storeKey) => (await snapshot.getMany([storeKey]))[0],
+  cache: null,
+  onDamage: () => undefined,
+});
+
 /**
- * Reads a segment's definition and progress. Returns null if one of them is damaged, or if there is no
- * definition, which is the first record that a drop deletes. The segment is then garbage.
+ * Reads a segment's manifest, and the headers and deletions of its runs.
+ *
+ * @returns Null if there is no definition, which is the first record that a drop deletes. The segment
+ *   is then garbage. If any other record is damaged, so is the result.
  */
 export async function readSegment(
-  source: OrderedStore | StoreSnapshot,
   keys: SegmentKeys,
+  context: SegmentContext,
 ): Promise<Segment | null> {
-  let definition: IndexDefinition | null = null;
-  const progress = noProgress();
-  for await (const page of readPages(source, keys.tables('definition', 'progress'), BUCKETS + 1)) {
-    for (const [storeKey, stored] of page) {
-      const payload = openRecord(storeKey, stored);
-      if (payload === null) return null;
-      if (tableOf(storeKey) === INDEX_TABLES.definition) definition = decodeDefinition(payload);
-      else progress[decodeDocumentKey(storeKey).bucket] = decodeProgress(payload);
-    }
+  const storedDefinition = await context.read(keys.definition);
+  const payload = storedDefinition && openRecord(keys.definition, storedDefinition);
+  if (!payload) return null;
+  const segment = new Segment(keys, decodeDefinition(payload), context);
+  try {
+    const storedManifest = await context.read(keys.manifest);
+    const manifest = (storedManifest && openManifest(keys, storedManifest)) ?? segment.fail();
+    for (const entry of manifest.runs)
+      segment.runs = [...segment.runs, await StoredRun.read(segment.source, entry)];
+    segment.nextRunId = manifest.nextRunId;
+    segment.progress = [...manifest.progress];
+    for (const id of manifest.garbage) segment.orphanedRuns.add(id);
+  } catch (error) {
+    if (error !== INDEX_CHANGED) throw error;
   }
-  return definition && new Segment(keys, definition, progress);
+  return segment;
 }

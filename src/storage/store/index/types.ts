@@ -5,6 +5,8 @@ import type { Steps } from '../../../common/steps.js';
 import type { TreeRoot } from '../../tree/page.js';
 import type { PageView, StoredTree } from '../pages/page-store.js';
 import type { KeyMeta } from '../types.js';
+import { type BlockLimits, DEFAULT_BLOCK_LIMITS } from './run/header.js';
+import type { AnalysisResult } from './run/types.js';
 
 /** A 48-bit hash of a definition and its creation. An index that is created again gets another. */
 export type IndexId = number;
@@ -20,24 +22,6 @@ export interface IndexDefinition {
   /** The arguments of FT.CREATE after the name. The store only passes them to the analyzer. */
   readonly args: readonly Uint8Array[];
 }
-
-/** What an index keeps of one document. */
-export interface Analysis {
-  /** Sorted and distinct, each of at most `MAX_TERM_BYTES`. Every term gets a posting. */
-  readonly terms: readonly ByteKey[];
-  /** Whatever else a query needs, such as sort keys, word positions and vectors. Opaque to the store. */
-  readonly data: Uint8Array;
-  /** The document's length for BM25, as a non-negative integer. The store keeps the sum. */
-  readonly length: number;
-}
-
-/** A document that does not fit its schema, or exceeds a limit. No query finds it. */
-export interface AnalysisFailure {
-  readonly failure: string;
-}
-
-/** The terms with `from <= term < to`, compared as byte strings. One term `t` is `[t, t + '\0']`. */
-export type TermRange = readonly [from: ByteKey, to: ByteKey];
 
 /** A key's record, and the means to read its tree. */
 export interface StoredDocument {
@@ -55,31 +39,36 @@ export interface StoredDocument {
 export type Analyzer = (
   definition: IndexDefinition,
   document: StoredDocument,
-) => Promise<Steps<Analysis | AnalysisFailure>>;
+) => Promise<Steps<AnalysisResult>>;
 
 /** The sizes at which the indexer and queries change their behavior. Tests lower them. */
-export interface IndexLimits {
+export interface IndexLimits extends BlockLimits {
   /** The most documents that one batch indexes, and a quarter of the records that one deletes. */
   readonly stepDocuments: number;
   /** The memory for the marks of all indexes on the node. Further markers are only on disk. */
   readonly markMemoryBytes: number;
-  /** Above this `backlogBytes`, a leader delays writes to the index's keys. */
+  /** Above this backlog, a leader delays writes to the index's keys. Half of it starts a flush. */
   readonly delayWritesBytes: number;
-  /** Above this `backlogBytes`, queries wait for the indexer instead of analyzing the documents. */
+  /** Above this backlog, queries wait for the indexer instead of analyzing the documents. */
   readonly delayQueriesBytes: number;
-  /** How many replaced rows a view tracks. Beyond that, it reads all rows from its snapshot, more slowly. */
-  readonly viewReplacedKeys: number;
-  /** Up to this many candidates, a query tests them all, even if it could count them instead. */
-  readonly alwaysTestedCandidates: number;
+  /** The runs below this size form the lowest tier. */
+  readonly smallRunBytes: number;
+  /** No merge writes a larger run. A query holds some memory for each match of one run. */
+  readonly maxRunDocuments: number;
+  /** A merge writes a batch, and lets marked keys pass, once it has this much output. */
+  readonly mergeStepBytes: number;
 }
 
-const MIB = 1024 * 1024;
+const KIB = 1024;
+const MIB = 1024 * KIB;
 
 export const DEFAULT_INDEX_LIMITS: IndexLimits = {
+  ...DEFAULT_BLOCK_LIMITS,
   stepDocuments: 2048,
   markMemoryBytes: 24 * MIB,
-  delayWritesBytes: 12 * MIB,
-  delayQueriesBytes: 48 * MIB,
-  viewReplacedKeys: 65_536,
-  alwaysTestedCandidates: 1024,
+  delayWritesBytes: MIB,
+  delayQueriesBytes: 24 * MIB,
+  smallRunBytes: 64 * KIB,
+  maxRunDocuments: 256 * 1024,
+  mergeStepBytes: 256 * KIB,
 };

@@ -115,9 +115,9 @@ export class Flusher {
   /** Schedules a flush. Called on every change, so it must be cheap. */
   onDirty(): void {
     if (this.#isFlushDeferred || this.#closed) return;
-    const { clock, pages } = this.#context;
+    const { clock, pages, segments } = this.#context;
     const pending = this.#overlay.activeBytes + PAGE_FLUSH_WEIGHT * pages.dirtyBytes;
-    if (pending >= this.#options.flushBytes) {
+    if (pending >= this.#options.flushBytes || segments.needsFlush) {
       this.#isFlushDeferred = true;
       // Defer, because a log entry is being applied.
       clock.defer(() => this.#flushInBackground());
@@ -181,6 +181,7 @@ export class Flusher {
     await this.#writer.write(async (batch) => {
       flushNumber = this.#overlay.nextFlush;
       sealedShards = this.#seal();
+      this.#context.segments.beginFlush(batch);
       const sealedPages = pages.seal(
         ({ storagePrefix, bucket }) =>
           this.#replicas.findOwner(storagePrefix, bucket) !== undefined,

@@ -130,7 +130,7 @@ export class KeyOverlay implements CachedKeys {
     const cachedKey = this.#shard.reader.open(ref);
     const { meta, record } = encodeKeyRecord(this.#shard.prefixForBucket(ref.bucket), ref, input);
     if (!treeMoved && cachedKey.meta?.tree?.id !== meta.tree?.id) this.#dropTree(cachedKey);
-    const before = this.#beginKeyChange(cachedKey);
+    const before = this.#beginKeyChange(cachedKey, meta);
     const { bucket, database, key } = cachedKey;
     const bytes = key.length + totalBytes(meta);
     this.#shard.counters.add(bucket, database, bytes, meta.crc, meta.expiresAt);
@@ -146,7 +146,7 @@ export class KeyOverlay implements CachedKeys {
     const cachedKey = this.#shard.reader.open(ref);
     if (cachedKey.meta === null) return;
     if (!treeMoved) this.#dropTree(cachedKey);
-    const before = this.#beginKeyChange(cachedKey);
+    const before = this.#beginKeyChange(cachedKey, null);
     cachedKey.meta = null;
     cachedKey.record = null;
     cachedKey.value = null;
@@ -227,7 +227,7 @@ export class KeyOverlay implements CachedKeys {
   /**
    * Subtracts the old state from the counters. Returns the overlay bytes freed (negative if added).
    */
-  #beginKeyChange(cachedKey: CachedKey): number {
+  #beginKeyChange(cachedKey: CachedKey, meta: KeyMeta | null): number {
     const old = cachedKey.meta;
     if (old !== null) {
       const { bucket, database, key } = cachedKey;
@@ -235,7 +235,11 @@ export class KeyOverlay implements CachedKeys {
       this.#shard.counters.remove(bucket, database, bytes, old.crc, old.expiresAt !== null);
     }
     const before = cachedKey.record?.length ?? 0;
-    if (!cachedKey.beginChange(this.#shard.context.overlay.nextFlush)) return before;
+    const { overlay, segments } = this.#shard.context;
+    const isFirstChange = cachedKey.beginChange(overlay.nextFlush);
+    const storagePrefix = this.#shard.prefixForBucket(cachedKey.bucket);
+    segments.onDirty(storagePrefix, cachedKey, isFirstChange ? undefined : old, meta);
+    if (!isFirstChange) return before;
     this.dirty.push(cachedKey);
     return -this.#overheadBytes(cachedKey);
   }

@@ -1,6 +1,5 @@
 /**
- * A write-through cache of small key records, as the store holds them (RocksDB's row cache). Queries
- * also add the rows of secondary indexes, which a write removes.
+ * A write-through cache of small key records, as the store holds them (RocksDB's row cache).
  *
  * Invariant: once a batch's `write` has resolved, the cache holds no older record of its keys. Readers
  * can therefore treat the cache as the store, and they verify its checksums in the same way. Records are

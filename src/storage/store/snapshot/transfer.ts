@@ -3,7 +3,7 @@
 import { yieldToEventLoop } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
 import { putUint32 } from '../../../common/integers.js';
-import { forEachYielding, SLICE_MS, Slicer, type Steps, TimeSlice } from '../../../common/steps.js';
+import { forEachYielding, SLICE_MS, TimeSlice } from '../../../common/steps.js';
 import { contains, type Descriptor } from '../../../shard/descriptor.js';
 import type { GroupId, ReplicaId, StoragePrefix } from '../../../shard/ids.js';
 import type { BatchBuilder } from '../../engine/ordered-store.js';
@@ -19,8 +19,6 @@ import { readReplica } from '../node-records.js';
 import { fullSpan, spanPages } from '../spans.js';
 import { RecordVerifier } from '../verifier.js';
 import { ChunkReader, type ChunkRecord, ChunkWriter } from './chunk-codec.js';
-
-const INDEX_BATCH_BYTES = 2 * 1024 * 1024;
 
 /** Sent after the last chunk so that the receiver can verify the snapshot. */
 export interface SnapshotSummary {
@@ -149,6 +147,10 @@ export function openIncoming(
   let writing: Promise<void> = Promise.resolve();
 
   const put = (batch: BatchBuilder, record: ChunkRecord): void => {
+    if (isIndexRecord(record)) {
+      receiveIndexRecord(batch, storagePrefix, record);
+      return;
+    }
     const key = withPrefix(storagePrefix, record.key);
     if (lastKey !== null && key.compare(lastKey) <= 0)
       rejectSnapshot('its records are out of order');
@@ -158,23 +160,6 @@ export function openIncoming(
     const problem = verifier.add(key, record.value);
     if (problem !== null) rejectSnapshot(problem);
     batch.put(key, record.value);
-  };
-
-  /** A row's postings can be many times its size, so one chunk may need several batches. */
-  const writeIndexRecords = async (
-    records: readonly ChunkRecord[],
-    sync: boolean,
-  ): Promise<void> => {
-    let next = 0;
-    function* fill(batch: BatchBuilder): Steps {
-      ensureOpen();
-      for (let bytes = 0; next < records.length && bytes < INDEX_BATCH_BYTES; ) {
-        bytes += yield* receiveIndexRecord(batch, storagePrefix, records[next++] as ChunkRecord);
-        yield;
-      }
-    }
-    const slicer = new Slicer(clock, SLICE_MS.indexing);
-    while (next < records.length) await writer.write((batch) => slicer.run(fill(batch)), { sync });
   };
 
   const verify = ({ chunks, records, digest }: SnapshotSummary): void => {
@@ -217,13 +202,10 @@ export function openIncoming(
         // Sync the first chunk so that small snapshots can skip `makeDurable`, which creates an
         // SSTable on every call.
         const sync = reader.chunks === 1;
-        const data = records.filter((record) => !isIndexRecord(record));
         writing = writer.write(
-          (batch) => forEachYielding(clock, SLICE_MS.storeWrites, data, batch, put),
+          (batch) => forEachYielding(clock, SLICE_MS.storeWrites, records, batch, put),
           { sync },
         );
-        if (data.length < records.length)
-          writing = writing.then(() => writeIndexRecords(records.filter(isIndexRecord), sync));
         // The next `chunk` or `finish` call rethrows any error.
         writing.catch(() => undefined);
       }),

@@ -3,11 +3,9 @@
 import type { ByteKey } from '../../../../common/bytes.js';
 import { type BucketRange, contains } from '../../../../shard/descriptor.js';
 import { bitsOf, countBits, difference, newBitmap, setBit } from './bitmap.js';
+import type { Checkpoint } from './checkpoint.js';
 import type { Run } from './run.js';
 import { type Bitmap, type NumberBlock, SYSTEM_COLUMNS } from './types.js';
-
-/** Awaited between blocks, so that a long pass shares the event loop. It may throw to end the pass. */
-export type Checkpoint = () => Promise<void> | undefined;
 
 /** Immutable, like its bitmaps. */
 export class RunView {

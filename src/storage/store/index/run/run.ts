@@ -12,6 +12,7 @@ import {
   type TableBlock,
 } from './block-codec.js';
 import { andThen, ByteCursor, PositionReader } from './byte-cursor.js';
+import type { Checkpoint } from './checkpoint.js';
 import {
   type BlockInfo,
   DEFAULT_BLOCK_LIMITS,
@@ -107,6 +108,14 @@ export class Run {
     return andThen(block, (found) => documentAt(found, doc - found.start));
   }
 
+  /** Yields all documents in order, a block at a time. */
+  async *documents(): AsyncGenerator<StoredRef[], void> {
+    for (const number of this.#blocks(STREAMS.documents).keys()) {
+      const block = await this.table(STREAMS.documents, number);
+      yield block.names.map((_, i) => documentAt(block, i));
+    }
+  }
+
   /** The number of documents whose keys are below this one. */
   async rank(key: ByteKey): Promise<number> {
     const block = await this.table(STREAMS.documents, await this.#seek(STREAMS.documents, key));
@@ -131,7 +140,7 @@ export class Run {
   async findAll(
     keys: readonly ByteKey[],
     onFound: (position: number, doc: number, ref: StoredRef) => void,
-    checkpoint?: () => Promise<void> | undefined,
+    checkpoint?: Checkpoint,
   ): Promise<void> {
     const lastBlock = this.blocks(STREAMS.documents).length - 1;
     for (let next = 0; next < keys.length; ) {
@@ -223,6 +232,12 @@ export class Run {
   }
 
   // Whole streams.
+
+  /** Reads every block, so that its source throws if one is damaged. */
+  async verify(): Promise<void> {
+    for (const [stream, blocks] of this.#streams)
+      for (const [number, { crc }] of blocks.entries()) await this.#source(stream, number, crc);
+  }
 
   table(stream: number, number: number): MaybePromise<TableBlock> {
     return this.#read(stream, number, decodeTable);

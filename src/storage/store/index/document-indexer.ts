@@ -1,8 +1,8 @@
 /**
- * Turns stored documents into rows and postings, one atomic batch per step. Steps come from two
- * sources: the markers that flushes leave, and the backfill of a new index.
+ * Turns stored documents into runs, one atomic batch per step. Steps come from two sources: the markers
+ * that flushes leave, and the backfill of a new index.
  *
- * Only the indexer's task calls this class, so its steps never overlap, and nothing else writes rows.
+ * Only the indexer's task calls this class, so its steps never overlap, and nothing else writes runs.
  * Flushes do run meanwhile, so a document can change between its read and the batch. That is harmless,
  * because that flush also writes a marker, and a step deletes only the markers that it has claimed.
  */
@@ -10,26 +10,34 @@
 import { maxKey, minEnd } from '../../../api/key-range.js';
 import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
+import { NameMap } from '../../../common/map-key.js';
 import { Slicer, type Steps } from '../../../common/steps.js';
 import { readFirstPage } from '../../engine/ordered-store.js';
 import { reportCorruption } from '../context.js';
 import { DATA_KEY_HEADER_BYTES, dataKey } from '../encoding/keys.js';
 import { crcOfStored, decodeKeyMeta } from '../encoding/records.js';
-import type { GcContext } from '../gc/context.js';
 import type { PageView } from '../pages/page-store.js';
 import type { RecordCache } from '../read/record-cache.js';
 import type { KeyMeta } from '../types.js';
 import { coveredRanges } from './definition.js';
 import { getAll, ReadBatcher, settleAll, toDocument } from './documents.js';
-import { type DocumentKey, decodeRow, type Progress, type Row, toRow } from './encoding.js';
-import type { PendingRowCache } from './pending-row-cache.js';
-import { RowBatch } from './row-batch.js';
-import { documentWeight, type Mark, type OldRow, type Segment } from './segment.js';
-import type { Analysis, AnalysisFailure, Analyzer, IndexLimits } from './types.js';
+import type { DocumentKey } from './encoding.js';
+import { countDocument, hasReached, type Progress } from './manifest.js';
+import { setBit } from './run/bitmap.js';
+import { analysisMemory, buildRun, statusOf } from './run/builder.js';
+import { timeSliced } from './run/checkpoint.js';
+import type { AnalysisResult, AnalyzedDocument } from './run/types.js';
+import type { Mark, Segment } from './segment.js';
+import { type BatchContext, SegmentBatch } from './segment-batch.js';
+import { type Located, locate, RunOutput } from './stored-run.js';
+import type { Analyzer } from './types.js';
 
 const MIB = 1024 * 1024;
-/** Bounds each of the things that a step holds: its documents, their old rows, and its batch. */
+/** A step takes documents until it has this much, and analyzes them until it holds the second. */
 const STEP_BYTES = 2 * MIB;
+const ANALYSIS_BYTES = 8 * MIB;
+/** Building a run takes about as much memory again as its analyses, and so does their garbage. */
+const BUILD_MEMORY_FACTOR = 3;
 /** The records of one read are created and verified without yielding. */
 const BACKFILL_READ_BYTES = 256 * 1024;
 /**
@@ -38,11 +46,9 @@ const BACKFILL_READ_BYTES = 256 * 1024;
  */
 const SEEK_COST_DOCUMENTS = 16;
 
-export interface RowWriterContext extends GcContext {
+export interface DocumentContext extends BatchContext {
   readonly records: RecordCache;
-  readonly pendingRows: PendingRowCache;
   readonly analyzer: Analyzer;
-  readonly limits: IndexLimits;
 }
 
 /** A key of the index's type, as it was read from the store. */
@@ -52,24 +58,31 @@ interface KeyVersion extends DocumentKey {
 }
 
 /** `changed`: a flush has replaced the document while its pages were read, and has marked it. */
-type Loaded = Row | Steps<Analysis | AnalysisFailure> | 'changed';
+type Loaded = Steps<AnalysisResult> | 'changed';
+
+/** Null if the key is no document, or needs no analysis. */
+type Result = AnalyzedDocument | 'changed' | null;
 
 const SET_ASIDE_MS = 30_000;
 
 const PAGE_MISMATCH = new Error('a page does not match its reference');
 
-export class RowWriter {
-  readonly #context: RowWriterContext;
+export class DocumentIndexer {
+  /** Estimates what the running step holds, in bytes. */
+  memoryBytes = 0;
+  readonly #context: DocumentContext;
+  readonly #sliceMs: number;
   readonly #slicer: Slicer;
   /** Reads the latest pages. A view would serve them only one at a time. */
   readonly #livePages: PageView;
 
-  /** Marks whose records would grow. They stay pending while disk space is low. */
+  /** Marks of documents for which the disk had no room. They stay pending. */
   readonly #needSpace = new WeakSet<Mark>();
 
   /** @param sliceMs - How long a step may hold the event loop at a time. */
-  constructor(context: RowWriterContext, sliceMs: number) {
+  constructor(context: DocumentContext, sliceMs: number) {
     this.#context = context;
+    this.#sliceMs = sliceMs;
     this.#slicer = new Slicer(context.clock, sliceMs);
     this.#livePages = {
       snapshot: new ReadBatcher(context.store),
@@ -84,7 +97,7 @@ export class RowWriter {
    *
    * 1. This step claims the mark of `order:7`, and reads the status `open`.
    * 2. A flush stores the status `paid`, and replaces the mark.
-   * 3. This step writes a row with `open`. If it also deleted the marker, that row would stay wrong.
+   * 3. This step writes a run with `open`. If it also deleted the marker, the index would stay wrong.
    *
    * Keys ahead of the backfill's cursor are indexed too. If they were left to the backfill, they would
    * not count as backlog, and nothing would slow down a bulk load that outruns it.
@@ -96,34 +109,25 @@ export class RowWriter {
   async indexMarked(segment: Segment, writtenFlush: number): Promise<boolean> {
     const marks = this.#claim(segment, writtenFlush);
     if (marks.length === 0) return false;
-    const done: Mark[] = [];
     const versions = await this.#readKeys(segment, marks);
-    const [loaded, oldRows] = (await settleAll<unknown>([
-      this.#load(segment, versions),
-      this.#readRows(segment, marks),
-    ])) as [(Loaded | null)[], (OldRow | null)[]];
-    const rows = new RowBatch(segment);
-    const isDiskLow = this.#context.disk.level !== 'ok';
-    const needSpace = this.#needSpace;
-    await this.#slicer.run(
-      (function* (): Steps {
-        for (const [i, mark] of marks.entries()) {
-          const document = loaded[i];
-          if (document === undefined) return;
-          if (document === 'changed' || segment.damaged.has(mark.bucket)) continue;
-          const row = document && (yield* finish(versions[i] as KeyVersion, document));
-          const old = oldRows[i] as OldRow | null;
-          if (isDiskLow && isLarger(row, old?.row)) needSpace.add(mark);
-          else {
-            yield* rows.replace(mark, old, row);
-            done.push(mark);
-          }
-          if (rows.bytes >= STEP_BYTES) return;
-          yield;
-        }
-      })(),
+    for (const [i, mark] of marks.entries()) {
+      if (versions[i] === null || this.#hasSpaceFor(segment, mark)) this.#needSpace.delete(mark);
+      else this.#needSpace.add(mark);
+    }
+    const admitted = [...marks.keys()].filter((i) => !this.#needSpace.has(marks[i]!));
+    if (admitted.length === 0) return true;
+    const batch = new SegmentBatch(this.#context, segment);
+    const results = await this.#analyze(
+      segment,
+      admitted.map((i) => versions[i] as KeyVersion | null),
     );
-    await this.#write(segment, rows, done);
+    for (const [at, result] of results.entries())
+      if (result !== 'changed') batch.done.push(marks[admitted[at]!]!);
+    const old = await this.#locate(
+      segment,
+      batch.done.filter(({ isNew }) => !isNew),
+    );
+    await this.#write(segment, batch, old, results.filter(isAnalyzed));
     return true;
   }
 
@@ -134,33 +138,19 @@ export class RowWriter {
    */
   async backfill(segment: Segment): Promise<boolean> {
     const { versions, cursors } = await this.#readAhead(segment);
-    const oldRows = await this.#readRows(segment, versions);
-    // A key that was written after the index had been started may have its row already.
-    const outdated = versions.map((version, i) =>
-      oldRows[i]?.row.crc === version.meta.crc ? null : version,
+    if (cursors.size === 0) return false;
+    // A key that was written after the index had been started may be in a run already.
+    const old = new NameMap<Located>();
+    for (const located of await this.#locate(segment, versions)) old.set(located.key, located);
+    const results = await this.#analyze(
+      segment,
+      versions.map((version) => (old.get(version.key)?.crc === version.meta.crc ? null : version)),
     );
-    const loaded = await this.#load(segment, outdated);
-    const rows = new RowBatch(segment);
-    let count = 0;
-    await this.#slicer.run(
-      (function* (): Steps {
-        for (; count < loaded.length && rows.bytes < STEP_BYTES; count++) {
-          const version = versions[count] as KeyVersion;
-          const document = loaded[count];
-          if (!document || document === 'changed') continue;
-          yield* rows.replace(
-            version,
-            oldRows[count] as OldRow | null,
-            yield* finish(version, document),
-          );
-          yield;
-        }
-      })(),
-    );
-    const left = versions[count];
+    const batch = new SegmentBatch(this.#context, segment);
+    const left = versions[results.length];
     for (const [bucket, next] of cursors) {
       const cursor = bucket === left?.bucket ? left.key : next;
-      const progress = rows.progress(bucket);
+      const progress = batch.progress(bucket);
       if (cursor === null) Object.assign(progress, { phase: 'ready', cursor: '', end: null });
       else {
         progress.cursor = cursor;
@@ -168,8 +158,10 @@ export class RowWriter {
       }
       if (bucket === left?.bucket) break;
     }
-    await this.#write(segment, rows, []);
-    return cursors.size > 0;
+    const documents = results.filter(isAnalyzed);
+    const replaced = documents.flatMap(({ key }) => old.get(key) ?? []);
+    await this.#write(segment, batch, replaced, documents);
+    return true;
   }
 
   /** Returns a key above all covered keys that the bucket has now. */
@@ -180,27 +172,25 @@ export class RowWriter {
     return last === undefined ? '' : `${userKey(last[0])}\0`;
   }
 
-  /** How many documents a step should read. It ends early if their records turn out larger. */
-  #stepDocuments(segment: Segment): number {
-    const fittingBatch = Math.ceil(STEP_BYTES / Math.max(1, segment.postingBytesPerDocument));
-    return Math.min(
-      this.#context.limits.stepDocuments,
-      segment.rowsThatFit(4 * STEP_BYTES),
-      fittingBatch,
-    );
+  /**
+   * Clients can add no data to a full disk, but they can rewrite it. The index follows them while it
+   * can, except where that would do the work of a paused backfill.
+   */
+  #hasSpaceFor({ progress }: Segment, { bucket, key }: DocumentKey): boolean {
+    const { disk } = this.#context;
+    if (disk.level === 'ok') return true;
+    return disk.spareBytes >= 2 * STEP_BYTES && hasReached(progress[bucket] as Progress, key);
   }
 
   #claim(segment: Segment, writtenFlush: number): Mark[] {
-    const count = this.#stepDocuments(segment);
     const isSetAside = this.#setAsideTest(segment);
-    const isDiskLow = this.#context.disk.level !== 'ok';
     const claimed: Mark[] = [];
     let bytes = 0;
     for (const mark of segment.marks.values()) {
       if (mark.flushNumber > writtenFlush || isSetAside(mark.bucket)) continue;
-      if (isDiskLow && this.#needSpace.has(mark)) continue;
-      bytes += documentWeight(mark.meta);
-      if (claimed.push(mark) >= count || bytes >= STEP_BYTES) break;
+      if (this.#needSpace.has(mark) && !this.#hasSpaceFor(segment, mark)) continue;
+      bytes += mark.weight;
+      if (claimed.push(mark) >= this.#context.limits.stepDocuments || bytes >= STEP_BYTES) break;
     }
     return claimed;
   }
@@ -221,7 +211,6 @@ export class RowWriter {
       if (meta !== undefined && meta?.type !== segment.definition.keyType) continue;
       const storeKey = dataKey(storagePrefix, bucket, 0, key);
       const stored = records.peek(storeKey);
-      // Keeping the mark's own metadata object finds the row that a query has computed for it.
       if (meta && stored && crcOfStored(stored) === meta.crc)
         versions[i] = { bucket, key, meta, stored };
       else {
@@ -250,16 +239,38 @@ export class RowWriter {
     return { bucket, key, meta, stored: asBuffer(stored) };
   }
 
-  /** A damaged row marks its bucket as damaged, since its postings cannot be found any more. */
-  async #readRows(segment: Segment, keys: readonly DocumentKey[]): Promise<(OldRow | null)[]> {
-    const storeKeys = keys.map(({ bucket, key }) => segment.keys.record('rows', bucket, key));
-    return (await getAll(this.#context.store, storeKeys)).map((stored, i) => {
-      if (stored === undefined) return null;
-      const [storeKey, document] = [storeKeys[i] as Buffer, keys[i] as DocumentKey];
-      const row = decodeRow(storeKey, stored, document);
-      if (row === null) segment.damaged.add(document.bucket);
-      return row && { row, bytes: storeKey.length + stored.length };
-    });
+  #locate(segment: Segment, keys: readonly DocumentKey[]): Promise<Located[]> {
+    return locate(segment.runs, keys, timeSliced(this.#context.clock, this.#sliceMs));
+  }
+
+  /** Returns a result for each version, or only for the first ones if they are too large together. */
+  async #analyze(segment: Segment, versions: readonly (KeyVersion | null)[]): Promise<Result[]> {
+    const loaded = await this.#load(segment, versions);
+    return this.#slicer.run(this.#finishAnalyses(segment, versions, loaded));
+  }
+
+  *#finishAnalyses(
+    segment: Segment,
+    versions: readonly (KeyVersion | null)[],
+    loaded: (Loaded | null)[],
+  ): Steps<Result[]> {
+    const results: Result[] = [];
+    for (let i = 0, heldBytes = 0; i < loaded.length && heldBytes < ANALYSIS_BYTES; i++) {
+      const steps = loaded[i] as Loaded | null;
+      if (steps === null || steps === 'changed') {
+        results.push(steps);
+        continue;
+      }
+      const { bucket, key, meta } = versions[i] as KeyVersion;
+      const analysis = yield* steps;
+      const bytes = analysisMemory(analysis);
+      segment.onAnalyzed(meta, bytes);
+      heldBytes += bytes;
+      this.memoryBytes = BUILD_MEMORY_FACTOR * heldBytes;
+      results.push({ bucket, key, meta, analysis });
+      yield;
+    }
+    return results;
   }
 
   /** Reads the pages of all documents at once. The result is shorter if they are too large together. */
@@ -267,16 +278,12 @@ export class RowWriter {
     segment: Segment,
     versions: readonly (KeyVersion | null)[],
   ): Promise<(Loaded | null)[]> {
-    const loads: Promise<Loaded | null>[] = [];
-    const start = (version: KeyVersion | null) => {
-      const known = version && this.#context.pendingRows.get(segment.definition.id, version.meta);
-      const load =
-        known === undefined
-          ? this.#loadOne(segment, version as KeyVersion)
-          : Promise.resolve(known);
+    const loads: (Promise<Loaded> | null)[] = [];
+    const start = (version: KeyVersion): Promise<Loaded> => {
+      const load = this.#loadOne(segment, version);
       // `settleAll` rethrows the error, but may be reached only in a later time slice.
       load.catch(() => undefined);
-      loads.push(load);
+      return load;
     };
     await this.#slicer.run(
       (function* (): Steps {
@@ -284,12 +291,12 @@ export class RowWriter {
         for (const version of versions) {
           if (bytes >= 2 * STEP_BYTES) return;
           bytes += version ? loadedBytes(version.meta) : 0;
-          start(version);
+          loads.push(version && start(version));
           yield;
         }
       })(),
     );
-    return settleAll(loads);
+    return settleAll(loads.map((load) => load ?? Promise.resolve(null)));
   }
 
   async #loadOne(segment: Segment, version: KeyVersion): Promise<Loaded> {
@@ -316,7 +323,6 @@ export class RowWriter {
   async #readAhead(segment: Segment) {
     const { store, limits } = this.#context;
     const { storagePrefix } = segment.keys;
-    const maxDocuments = this.#stepDocuments(segment);
     const versions: KeyVersion[] = [];
     const cursors = new Map<number, ByteKey | null>();
     let budget = limits.stepDocuments;
@@ -331,14 +337,10 @@ export class RowWriter {
         for (;;) {
           const next = dataKey(storagePrefix, bucket, 0, cursor);
           if (Buffer.compare(maxKey(start, next), lt) >= 0) break;
-          if (budget <= 0 || readBytes >= STEP_BYTES || versions.length >= maxDocuments)
+          if (budget <= 0 || readBytes >= STEP_BYTES)
             return { versions, cursors: cursors.set(bucket, cursor) };
           const range = { gte: maxKey(start, next), lt, readAheadBytes: BACKFILL_READ_BYTES };
-          const page = await readFirstPage(
-            store,
-            range,
-            Math.min(budget, maxDocuments - versions.length),
-          );
+          const page = await readFirstPage(store, range, budget);
           budget -= SEEK_COST_DOCUMENTS + page.length;
           if (page.length === 0) {
             // The last range may end beyond database 0, but the bucket then ends with it.
@@ -360,7 +362,7 @@ export class RowWriter {
   }
 
   /**
-   * A bucket without keys need not be read, and the keys that FLUSHDB has removed need no rows. The
+   * A bucket without keys need not be read, and the keys that FLUSHDB has removed need not be indexed. The
    * counters that say so are ahead of the store, though, and a crash could undo them. So they are
    * flushed before they are used. Any key that is written after them gets a marker.
    */
@@ -380,22 +382,25 @@ export class RowWriter {
     return buckets.sort((a, b) => Number(b.isEmpty) - Number(a.isEmpty));
   }
 
-  async #write(segment: Segment, rows: RowBatch, done: readonly Mark[]): Promise<void> {
-    // No flush runs while the writer fills this batch, so the marks cannot change in between.
-    await this.#context.writer.write(async (batch) => {
-      await this.#slicer.run(rows.writeTo(batch));
-      for (const mark of done)
-        if (segment.isLatest(mark))
-          batch.del(segment.keys.record('markers', mark.bucket, mark.key));
-      segment.replacing = rows.replaced;
-      for (const onReplacing of segment.readers) onReplacing(rows.replaced);
-    });
-    segment.replacing = [];
-    rows.onWritten();
-    for (const mark of done) {
-      segment.deleteMark(mark);
-      if (mark.meta) this.#context.pendingRows.delete(segment.definition.id, mark.meta);
+  /** Writes the batch, with `old` deleted and a run of `documents`. */
+  async #write(
+    segment: Segment,
+    batch: SegmentBatch,
+    old: readonly Located[],
+    documents: readonly AnalyzedDocument[],
+  ): Promise<void> {
+    for (const located of old) {
+      setBit(batch.deleted(located.stored), located.doc);
+      countDocument(batch.progress(located.bucket), located, -1);
     }
+    for (const { bucket, meta, analysis } of documents)
+      countDocument(batch.progress(bucket), { status: statusOf(analysis), crc: meta.crc }, 1);
+    if (documents.length > 0) {
+      const output = new RunOutput(segment.keys, segment.nextRunId++);
+      const building = buildRun(documents, output.sink, this.#context.limits);
+      batch.addRun(output, await this.#slicer.run(building));
+    }
+    await batch.write();
   }
 
   /**
@@ -414,13 +419,8 @@ export class RowWriter {
 /** The most that loading a document can read. */
 const loadedBytes = (meta: KeyMeta): number => meta.tree?.bytes ?? meta.size;
 
-function* finish(version: KeyVersion, loaded: Exclude<Loaded, 'changed'>): Steps<Row> {
-  return 'key' in loaded ? loaded : toRow(version, version.meta, yield* loaded);
-}
+const isAnalyzed = (result: Result): result is AnalyzedDocument =>
+  result !== null && result !== 'changed';
 
 const userKey = (storeKey: Uint8Array): ByteKey =>
   asBuffer(storeKey).toString('latin1', DATA_KEY_HEADER_BYTES);
-
-const isLarger = (row: Row | null, old: Row | undefined): boolean =>
-  row !== null &&
-  (old === undefined || row.terms.length > old.terms.length || row.data.length > old.data.length);

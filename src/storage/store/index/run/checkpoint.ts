@@ -1,0 +1,13 @@
+/** Time slicing for passes over blocks, whose reads may or may not be asynchronous. */
+
+import { type Clock, yieldToEventLoop } from '../../../../common/clock.js';
+import { TimeSlice } from '../../../../common/steps.js';
+
+/** Awaited between blocks, so that a long pass shares the event loop. It may throw to end the pass. */
+export type Checkpoint = () => Promise<void> | undefined;
+
+/** Yields to the event loop whenever `sliceMs` have passed. */
+export function timeSliced(clock: Clock, sliceMs: number): Checkpoint {
+  const slice = new TimeSlice(clock, sliceMs);
+  return () => (slice.isSpent ? yieldToEventLoop(clock).then(() => slice.restart()) : undefined);
+}
