@@ -8,14 +8,11 @@
 import { LRUCache } from 'lru-cache';
 import type { ByteKey } from '../../../common/bytes.js';
 import { forEachInSteps, type Steps } from '../../../common/steps.js';
-import {
-  INDEX_CHANGED,
-  type IndexView,
-  type PendingKey,
-} from '../../../storage/store/index/index-view.js';
+import type { IndexView, PendingKey } from '../../../storage/store/index/index-view.js';
 import { analysisMemory, memoryRun } from '../../../storage/store/index/run/builder.js';
 import type { RunView } from '../../../storage/store/index/run/run-view.js';
 import type { AnalysisResult, AnalyzedDocument } from '../../../storage/store/index/run/types.js';
+import { INDEX_CHANGED } from '../../../storage/store/index/segment.js';
 import type { IndexDefinition, StoredDocument } from '../../../storage/store/index/types.js';
 import type { KeyMeta } from '../../../storage/store/types.js';
 import { analyzeStored } from '../indexing/stored-content.js';

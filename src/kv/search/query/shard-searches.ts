@@ -11,7 +11,7 @@ import type { MonoMs } from '../../../common/time.js';
 import { contains } from '../../../shard/descriptor.js';
 import { StoreFailed } from '../../../storage/engine/ordered-store.js';
 import type { IndexStore } from '../../../storage/store/index/index-store.js';
-import { INDEX_CHANGED } from '../../../storage/store/index/index-view.js';
+import { INDEX_CHANGED } from '../../../storage/store/index/segment.js';
 import type { ShardState } from '../../../storage/store/types.js';
 import type { AppliedState } from '../../apply.js';
 import type { ReadResult, ReadTime } from '../../evaluation/shard-source.js';
@@ -144,6 +144,7 @@ export class ShardSearches {
         view,
         index,
         budget,
+        this.#clock,
         this.#pendingCache,
         clusterTime,
         time,

@@ -2,11 +2,13 @@
 
 import { MAX_REPLY_ELEMENTS } from '../../../api/limits.js';
 import type { ByteKey } from '../../../common/bytes.js';
+import type { Clock } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
-import type { Steps } from '../../../common/steps.js';
+import { SLICE_MS, type Steps } from '../../../common/steps.js';
 import type { EpochMs } from '../../../common/time.js';
 import type { IndexView } from '../../../storage/store/index/index-view.js';
 import { bitsOf } from '../../../storage/store/index/run/bitmap.js';
+import { timeSliced } from '../../../storage/store/index/run/checkpoint.js';
 import type { Run } from '../../../storage/store/index/run/run.js';
 import type { RunView } from '../../../storage/store/index/run/run-view.js';
 import {
@@ -23,7 +25,6 @@ import {
   readContent,
 } from '../indexing/stored-content.js';
 import type { DocumentContent, Field } from '../types.js';
-import type { Budget } from './collector.js';
 import { filterBetween } from './column-filters.js';
 import { intersect, isEmpty, subtract, unite } from './doc-sets.js';
 import { buildRuns, type PendingCache, pendingRuns } from './pending-runs.js';
@@ -41,7 +42,8 @@ const CONTENT_TOO_LARGE = new RkvError(
 );
 
 export class ShardIndexSource implements IndexSource {
-  readonly budget: Budget & Pick<SearchBudget, 'checkpoint'>;
+  readonly budget: SearchBudget;
+  readonly #clock: Clock;
   readonly #view: IndexView;
   readonly #definition: IndexDefinition;
   readonly #cache: PendingCache;
@@ -55,12 +57,14 @@ export class ShardIndexSource implements IndexSource {
   constructor(
     view: IndexView,
     definition: IndexDefinition,
-    budget: ShardIndexSource['budget'],
+    budget: SearchBudget,
+    clock: Clock,
     cache: PendingCache,
     logTime: EpochMs,
     { now, logTimeSynced }: ReadTime,
   ) {
     this.budget = budget;
+    this.#clock = clock;
     this.#view = view;
     this.#definition = definition;
     this.#cache = cache;
@@ -70,7 +74,8 @@ export class ShardIndexSource implements IndexSource {
 
   /** Like `runs`, but expired keys stay until they are purged, as for DBSIZE. */
   async runsWithExpired(fields: ReadonlySet<Field>): Promise<RunView[]> {
-    const stored = await this.#view.runs(() => this.budget.checkpoint());
+    const pause = () => this.budget.checkpoint();
+    const stored = await this.#view.runs(timeSliced(this.#clock, SLICE_MS.search, pause));
     const pending = await pendingRuns(
       this.#view,
       this.#definition,

@@ -6,8 +6,12 @@ import { TimeSlice } from '../../../../common/steps.js';
 /** Awaited between blocks, so that a long pass shares the event loop. It may throw to end the pass. */
 export type Checkpoint = () => Promise<void> | undefined;
 
-/** Yields to the event loop whenever `sliceMs` have passed. */
-export function timeSliced(clock: Clock, sliceMs: number): Checkpoint {
+/** Pauses whenever `sliceMs` have passed. */
+export function timeSliced(
+  clock: Clock,
+  sliceMs: number,
+  pause = () => yieldToEventLoop(clock),
+): Checkpoint {
   const slice = new TimeSlice(clock, sliceMs);
-  return () => (slice.isSpent ? yieldToEventLoop(clock).then(() => slice.restart()) : undefined);
+  return () => (slice.isSpent ? pause().then(() => slice.restart()) : undefined);
 }
