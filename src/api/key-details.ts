@@ -28,6 +28,8 @@ export interface KeyDetails {
   readonly storedBytes: KeySize['storedBytes'];
   /** Remaining time to live, or null if the key does not expire. */
   readonly ttlMs: number | null;
+  /** Why the user may not do this, or null. */
+  readonly denials: { readonly edit: string | null; readonly delete: string | null };
   /** Null if the type cannot be inspected. */
   readonly contents: {
     /** Bytes of a string or a JSON document, or elements of a collection. */
@@ -37,4 +39,11 @@ export interface KeyDetails {
     /** Null on the last page. */
     readonly cursor: string | null;
   } | null;
+}
+
+/** The response of `GET /v1/denials`: why the user may not do something, or null. */
+export interface Denials {
+  readonly administer: string | null;
+  /** Of any key. */
+  readonly create: string | null;
 }

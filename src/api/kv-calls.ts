@@ -2,9 +2,10 @@
  * Maps the typed key-value calls to commands, and their replies to results. The TypeScript client and
  * the HTTP and gRPC servers all use this mapping.
  */
-import { EMPTY_BYTES } from '../common/bytes.js';
+import { EMPTY_BYTES, toByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
 import type { ItemReply, ScanReply, WriteReply } from './reply.js';
+import type { UsagePage } from './usage.js';
 
 /** Returns the bytes to put in a result: a view of the reply, or a copy that does not pin it. */
 export type Keep = (bytes: Uint8Array) => Buffer;
@@ -147,3 +148,22 @@ export const countCall = (scan: ScanParameters) =>
     ...scanArgs(scan),
     token('COUNTONLY'),
   ]);
+
+type UsageReply = readonly [
+  cursor: Uint8Array | null,
+  types: UsagePage['types'],
+  prefixes: readonly (readonly [Uint8Array, number, number])[],
+  largest: readonly (readonly [Uint8Array, string, number])[],
+];
+
+/** The arguments are byte strings in latin1. */
+export const usageCall = (cursor: string, prefix: string, separators: string) => ({
+  name: 'rkv.usage',
+  args: [cursor, prefix, separators].map(token),
+  decode: ([next, types, prefixes, largest]: UsageReply): UsagePage => ({
+    cursor: next && toByteKey(next),
+    types,
+    prefixes: prefixes.map(([part, keys, bytes]) => [toByteKey(part), keys, bytes]),
+    largest: largest.map(([key, type, bytes]) => [toByteKey(key), type, bytes]),
+  }),
+});

@@ -29,7 +29,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'shell',
   ],
   'COORDINATE CLIENTS': ['cas', 'cad', 'txn', 'lock', 'watch'],
-  MONITOR: ['status', 'health', 'slowlog', 'client', 'command'],
+  MONITOR: ['status', 'health', 'usage', 'slowlog', 'client', 'command'],
   'SCALE AND CONFIGURE': ['node', 'shard', 'balance', 'job', 'config'],
   SECURE: ['user', 'cert'],
   'BACK UP AND MOVE DATA': ['backup', 'migrate', 'import', 'export'],

@@ -45,6 +45,7 @@ const KNOWN_READS: ReadonlySet<string> = new Set([
   'rkv.get',
   'rkv.mget',
   'rkv.scan',
+  'rkv.usage',
   'rkv.txn_ro',
 ]);
 

@@ -1,10 +1,11 @@
 /** The web dashboard: navigation, theme and connection state around the pages. */
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
+import type { Denials } from '../api/key-details.js';
 import { currentLogin, signOut } from './api.js';
 import { Icon } from './components/icon.js';
-import { Badge, Banner, EmptyState, Loading } from './components/ui.js';
-import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
+import { Badge, Banner, DenialsContext, EmptyState, Loading } from './components/ui.js';
+import { type Cluster, useCluster, useResource, useRoute, useShortcuts } from './hooks.js';
 import { CommandsPage, JobsPage } from './pages/activity.js';
 import { ClientsPage, SlowlogPage } from './pages/diagnostics.js';
 import { IndexesPage } from './pages/indexes.js';
@@ -13,6 +14,7 @@ import { LoginPage } from './pages/login.js';
 import { MetricsPage } from './pages/metrics.js';
 import { OverviewPage } from './pages/overview.js';
 import { ShardsPage } from './pages/shards.js';
+import { UsagePage } from './pages/usage.js';
 
 const PAGES = [
   { id: 'overview', title: 'Overview', Content: OverviewPage },
@@ -23,6 +25,7 @@ const PAGES = [
   { id: 'commands', title: 'Commands', Content: CommandsPage },
   { id: 'slowlog', title: 'Slow log', Content: SlowlogPage },
   { id: 'clients', title: 'Clients', Content: ClientsPage },
+  { id: 'usage', title: 'Usage', Content: UsagePage },
 ] as const;
 /** It is listed among the tools, and has no shortcut. */
 const METRICS_PAGE = { id: 'metrics', title: 'Metrics', Content: MetricsPage } as const;
@@ -32,6 +35,7 @@ const SHORTCUTS = {
   t: toggleTheme,
 };
 
+const DENIALS_REFRESH_MS = 10_000;
 const THEME_SETTING = 'rkv-theme';
 const prefersDark = matchMedia('(prefers-color-scheme: dark)');
 
@@ -112,6 +116,7 @@ function App() {
     [...PAGES, METRICS_PAGE].find((page) => page.id === pageId) ?? PAGES[0];
   const { data: cluster, error } = useCluster();
   const { name = 'rkv', health = 'connecting' } = cluster?.status.cluster ?? {};
+  const { data: denials } = useResource<Denials>('denials', DENIALS_REFRESH_MS);
   useShortcuts(SHORTCUTS);
   useEffect(() => {
     document.title = `${title} · ${name}`;
@@ -134,7 +139,9 @@ function App() {
         {cluster && error && <DisconnectedBanner {...cluster} />}
         {cluster && (
           <div class={error ? 'page stale' : 'page'}>
-            <Content {...cluster} />
+            <DenialsContext value={denials ?? { administer: null, create: null }}>
+              <Content {...cluster} />
+            </DenialsContext>
           </div>
         )}
         {!cluster && error && (

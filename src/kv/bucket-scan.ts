@@ -55,7 +55,7 @@ const ALL_KEYS = {
 } as const;
 
 /** Reads keys without values, from a position to the end of bucket `last`. */
-async function readPage(
+export async function readPage(
   state: ShardState,
   database: number,
   { bucket, after }: ScanPosition,

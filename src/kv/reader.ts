@@ -43,6 +43,7 @@ import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
 import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './scan.js';
 import type { ShardSearches } from './search/query/shard-searches.js';
+import { scanUsage } from './usage-scan.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 const TIMED_OUT = new RkvError('TIMEOUT', 'the data could not be read before the deadline');
@@ -263,6 +264,8 @@ export class Reader {
       }
       case 'rkv.walk':
         return scanBuckets(state, { ...parseWalk(args), database }, time);
+      case 'rkv.usage':
+        return scanUsage(state, database, args, time);
       case 'rkv.scan':
         return scan(state, toScanRange(database, parseScan(args), buckets, time.deadline), time);
       default:

@@ -4,7 +4,6 @@
  */
 
 import { encodeConditionalTxn, type TxnResult } from '../api/conditional-txn.js';
-import type { KeySize } from '../api/key-details.js';
 import {
   deleteCall,
   getCall,
@@ -15,12 +14,12 @@ import {
   type ScanParameters,
   scanCall,
   setCall,
+  usageCall,
 } from '../api/kv-calls.js';
 import type { StoredValue } from '../api/kv-json.js';
 import { MAX_API_REPLY_BYTES, MAX_USER_DATABASE, timeoutForSize } from '../api/limits.js';
 import {
   type AggregateReply,
-  bulk,
   type ProtocolReply,
   type Reply,
   toPairs,
@@ -32,11 +31,10 @@ import {
   type ReadMode,
   withIdempotencyKey,
 } from '../api/request.js';
+import { DEFAULT_SEPARATORS, type UsagePage } from '../api/usage.js';
 import type { Requester, RoutedResponse, Router } from '../cluster/router/types.js';
 import { asBuffer, type ByteKey, toByteKey } from '../common/bytes.js';
 import type { Clock, Timer } from '../common/clock.js';
-import { formatInteger } from '../common/decimal.js';
-import { formatDouble } from '../common/double.js';
 import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/time.js';
 import { Phase, Trace } from '../common/trace.js';
@@ -74,26 +72,6 @@ export interface PutOptions {
   readonly ttlMs?: number | undefined;
   readonly condition?: Condition | undefined;
 }
-
-/** One page of a key's contents. See `KeyDetails`. Holds only the start of a long string or document. */
-interface ContentsPage {
-  readonly length: number;
-  readonly elements: readonly (readonly Uint8Array[])[];
-  readonly cursor: string | null;
-}
-
-const INSPECT_ATTEMPTS = 3;
-const ELEMENTS_PER_PAGE = 100;
-const STRING_PREVIEW_BYTES = 128 * 1024;
-/** Keeps one locked key from holding up a whole page of sizes. */
-const SIZE_TIMEOUT_MS = 1000;
-const LENGTH_COMMANDS: Readonly<Record<string, string>> = {
-  hash: 'hlen',
-  list: 'llen',
-  set: 'scard',
-  zset: 'zcard',
-  stream: 'xlen',
-};
 
 type Argument = Uint8Array | string | number;
 
@@ -189,13 +167,13 @@ export class KvService {
   ): Promise<void> {
     if (checkBatchSize(items) === 0) return;
     const args = items.flatMap(({ key, value }) => [key, value]);
-    await this.#call(context, 'mset', args);
+    await this.call(context, 'mset', args);
   }
 
   /** Deletes keys and returns how many existed. */
   async batchDelete(context: CallContext, keys: readonly Uint8Array[]): Promise<number> {
     if (checkBatchSize(keys) === 0) return 0;
-    return this.#call<number>(context, 'del', keys);
+    return this.call<number>(context, 'del', keys);
   }
 
   /**
@@ -220,41 +198,9 @@ export class KvService {
     return this.#run(context, scanCall(parameters));
   }
 
-  /**
-   * Returns the metadata of a key of any type, and one page of its contents. They belong to the
-   * returned revision, unless the key changes during every attempt to read it. The revision is then
-   * older than the contents, so a write that is conditional on it fails.
-   *
-   * @param cursor - '0' for the first page.
-   * @throws {RkvError} `NOT_FOUND`.
-   */
-  async inspect(context: CallContext, key: Uint8Array, cursor: string) {
-    const readRevision = async () =>
-      (await this.#call<[number]>(context, 'rkv.revision', [key]))[0];
-    // A batch would be atomic, but it counts as a write, and the dashboard polls.
-    for (let attempt = 1; ; attempt++) {
-      const revision = await readRevision();
-      if (revision <= 0) throw new RkvError('NOT_FOUND', 'the key does not exist');
-      const details = this.#readDetails(context, key, cursor);
-      // A concurrent write can also make a read fail, by changing the type.
-      await details.catch(() => undefined);
-      if (attempt === INSPECT_ATTEMPTS || (await readRevision()) === revision)
-        return { revision, ...(await details) };
-    }
-  }
-
-  /** Reads the size of a key from its metadata, without visiting its elements. Never rejects. */
-  async size(context: CallContext, key: Uint8Array, type: string): Promise<KeySize> {
-    const brief = { ...context, timeoutMs: SIZE_TIMEOUT_MS, isTimeoutStrict: true };
-    const read = (name?: string) =>
-      name === undefined ? null : this.#call<number | null>(brief, name, [key]).catch(() => null);
-    const storedBytes = read('memory|usage');
-    return { elements: await read(LENGTH_COMMANDS[type]), storedBytes: await storedBytes };
-  }
-
   /** Runs FT.SEARCH. `args` start with the index's name, and must not ask for scores or sort keys. */
   async search(context: CallContext, args: readonly Argument[]) {
-    const reply = toMap((await this.#call<ProtocolReply>(context, 'ft.search', args)).items[1]);
+    const reply = toMap((await this.call<ProtocolReply>(context, 'ft.search', args)).items[1]);
     const matches = (reply.get('results') as Reply[]).map(toMap).map((result) => ({
       key: result.get('id') as Uint8Array,
       fields: toMap(result.get('extra_attributes')) as Map<ByteKey, Uint8Array>,
@@ -264,7 +210,7 @@ export class KvService {
 
   /** Returns a document that the index could not take, according to FT.INFO, or null. */
   async indexFailure(context: CallContext, index: Uint8Array) {
-    const info = toMap((await this.#call<ProtocolReply>(context, 'ft.info', [index])).items[1]);
+    const info = toMap((await this.call<ProtocolReply>(context, 'ft.info', [index])).items[1]);
     const errors = toMap(info.get('Index Errors'));
     if (errors.get('indexing failures') === 0) return null;
     return {
@@ -273,83 +219,13 @@ export class KvService {
     };
   }
 
-  async #readDetails(context: CallContext, key: Uint8Array, cursor: string) {
-    const type = await this.#call<string>(context, 'type', [key]);
-    if (type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
-    const contents = await this.#readContents(context, key, type, cursor);
-    const ttlMs = Number(await this.#call(context, 'pttl', [key]));
-    return { type, ttlMs: ttlMs < 0 ? null : ttlMs, contents };
+  /** Reads one page of RKV.USAGE. The arguments are byte strings in latin1. */
+  usage(context: CallContext, cursor: string, prefix: string): Promise<UsagePage> {
+    return this.#run(context, usageCall(cursor, prefix, DEFAULT_SEPARATORS));
   }
 
-  async #readContents(
-    context: CallContext,
-    key: Uint8Array,
-    type: string,
-    cursor: string,
-  ): Promise<ContentsPage | null> {
-    if (type === 'ReJSON-RL') {
-      const text = await this.#call<Uint8Array | null>(context, 'json.get', [key]);
-      return (
-        text && {
-          length: text.length,
-          elements: [[text.subarray(0, STRING_PREVIEW_BYTES)]],
-          cursor: null,
-        }
-      );
-    }
-    const lengthCommand = type === 'string' ? 'strlen' : LENGTH_COMMANDS[type];
-    if (lengthCommand === undefined) return null;
-    const length = await this.#call<number>(context, lengthCommand, [key]);
-    switch (type) {
-      case 'string': {
-        const args = [key, 0, STRING_PREVIEW_BYTES - 1];
-        const start = await this.#call<Uint8Array>(context, 'getrange', args);
-        return { length, elements: [[start]], cursor: null };
-      }
-      case 'hash':
-      case 'set': {
-        const isHash = type === 'hash';
-        const args = [key, cursor, 'COUNT', ELEMENTS_PER_PAGE];
-        const [nextCursor, items] = await this.#call<[Uint8Array, Uint8Array[]]>(
-          context,
-          isHash ? 'hscan' : 'sscan',
-          args,
-        );
-        const next = toByteKey(nextCursor);
-        const elements = isHash ? toPairs(items) : items.map((member) => [member]);
-        return { length, elements, cursor: next === '0' ? null : next };
-      }
-      case 'list': {
-        const { first, last, next } = indexPage(cursor, length);
-        const items = await this.#call<Uint8Array[]>(context, 'lrange', [key, first, last]);
-        const elements = items.map((item, i) => [formatInteger(first + i), item]);
-        return { length, elements, cursor: next };
-      }
-      case 'zset': {
-        const { first, last, next } = indexPage(cursor, length);
-        const args = [key, first, last, 'WITHSCORES'];
-        const { items } = await this.#call<AggregateReply>(context, 'zrange', args);
-        const pairs = toPairs(items) as [Uint8Array, Extract<Reply, { kind: 'double' }>][];
-        const elements = pairs.map(([member, score]) => [member, bulk(formatDouble(score.value))]);
-        return { length, elements, cursor: next };
-      }
-      case 'stream': {
-        const args = [key, cursor, '+', 'COUNT', ELEMENTS_PER_PAGE + 1];
-        const entries = await this.#call<[Uint8Array, Uint8Array[]][]>(context, 'xrange', args);
-        const [next] = entries.splice(ELEMENTS_PER_PAGE);
-        const [equals, space] = [bulk('='), bulk(' ')];
-        const elements = entries.map(([id, fields]) => [
-          id,
-          Buffer.concat(fields.flatMap((part, i) => [i % 2 === 0 ? space : equals, part]).slice(1)),
-        ]);
-        return { length, elements, cursor: next === undefined ? null : toByteKey(next[0]) };
-      }
-      default:
-        return null;
-    }
-  }
-
-  #call<Shape extends Reply>(
+  /** Runs any data command. `Shape` is what it is known to return. */
+  call<Shape extends Reply>(
     context: CallContext,
     name: string,
     args: readonly Argument[],
@@ -420,19 +296,17 @@ const toMap = (reply: Reply | undefined): Map<ByteKey, Reply> =>
 const stillRunning = (isWrite: boolean): RkvError =>
   new RkvError(isWrite ? 'OUTCOME_UNKNOWN' : 'TIMEOUT', 'the long command is still running');
 
-/** Pages an ordered collection. The cursor is the index of the page's first element. */
-function indexPage(cursor: string, length: number) {
-  const first = checkInteger('cursor', Number(cursor), 0);
-  const end = first + ELEMENTS_PER_PAGE;
-  return { first, last: end - 1, next: end < length ? String(end) : null };
-}
-
 function conditionFailed(revision: number): RkvError {
   const keyState = revision === 0 ? 'does not exist' : `has revision ${revision}`;
   return new RkvError('CONDITION_FALSE', `the condition was not met: the key ${keyState}`);
 }
 
-function checkInteger(name: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER) {
+export function checkInteger(
+  name: string,
+  value: number,
+  min: number,
+  max = Number.MAX_SAFE_INTEGER,
+) {
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw new RkvError('USAGE', `the ${name} must be from ${min} to ${max}, got ${value}`);
 }

@@ -193,7 +193,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await button('Delete').click();
     expect(await redis.exists('profile')).toBe(1);
     await confirm('Delete key');
-    await page.getByText('This key no longer exists').waitFor();
+    await page.getByText('This key does not exist').waitFor();
     expect(await redis.exists('profile')).toBe(0);
   });
 
@@ -226,7 +226,82 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     expect(await button('Edit').count()).toBe(0);
     await redis.call('JSON.SET', 'document', '$', `["${'€,'.repeat(33 * 1024)}"]`);
     await page.getByText('4.0 KiB more').waitFor();
-    expect(await shown()).toMatch(/^\[\n {2}"[€,]+4.0 KiB more$/);
+    expect(await shown()).toMatch(/^\[\n {2}"[€,]+Show 4.0 KiB more$/);
+    await button('Show 4.0 KiB more').click();
+    await expect.poll(shown, WAIT).toBe(`[\n  "${'€,'.repeat(33 * 1024)}"\n]`);
+  });
+
+  it('shows all of a long string, in pages that end between characters', async () => {
+    const text = `x${'é'.repeat(540_000)}`;
+    await redis.set('novel', text);
+    await openKey('novel');
+    await page.getByRole('button', { name: /^Show .* more$/ }).click();
+    await region('Key details').getByText('Page 1').waitFor();
+    const first = await page.locator('pre').textContent();
+    await region('Key details').getByText('Next').click();
+    await expect
+      .poll(async () => first + (await page.locator('pre').textContent()) === text, WAIT)
+      .toBe(true);
+    await redis.del('novel');
+  });
+
+  it('shows long fields as text in a readable table, and each page from its top', async () => {
+    const accents = `x${'é'.repeat(600)}`;
+    const fields = Array.from({ length: 600 }, (_, i) => [`description_${i}`, 'v'.repeat(840)]);
+    await redis.hset('wide', new Map(fields));
+    await redis.hset('accents', { a: accents, b: 'é\r\nline' });
+    await openKey('accents');
+    expect(await page.locator('tbody tr').allTextContents()).toEqual([
+      `a${accents.slice(0, 512)}Show 178 B more`,
+      'bé\\x0d\nline',
+    ]);
+    await button('Show 178 B more').click();
+    await page.getByText(accents, { exact: true }).waitFor();
+
+    await openKey('wide');
+    const [name, table] = [
+      page.locator('tbody .narrow').first(),
+      region('Key details').locator('.scroll'),
+    ];
+    expect((await name.boundingBox())!.height).toBeLessThan(25);
+    const before = await name.textContent();
+    await table.evaluate((element) => element.scrollTo(0, element.scrollHeight));
+    await button('Next').click();
+    await expect.poll(() => name.textContent(), WAIT).not.toBe(before);
+    expect(await table.evaluate((element) => element.scrollTop)).toBe(0);
+  });
+
+  it('keeps the chosen key and database in the address', async () => {
+    await page.reload();
+    await region('Key details').getByRole('heading', { name: 'wide' }).waitFor();
+    await redis.multi().select(1).set('a/b é', 'elsewhere').select(0).exec();
+    await page.goto(`${url}#/keys/a%2fb é/database=1`);
+    await page.getByText('elsewhere').waitFor();
+    await page.goto(`${url}#/keys/accents`);
+    await region('Key details').getByRole('heading', { name: 'accents' }).waitFor();
+    expect(await page.getByLabel('Key prefix').inputValue()).toBe('accents');
+  });
+
+  it('shows what fills the disk, and opens a prefix and a key', async () => {
+    await redis.mset('shop:cart:1', 'x'.repeat(9000), 'shop:cart:2', 'x', 'shop:name', 'x');
+    await page.getByRole('link', { name: 'Usage' }).click();
+    await region('Largest keys')
+      .getByRole('row', { name: /^wide hash/i })
+      .waitFor();
+    await region('By prefix')
+      .getByRole('row', { name: /^a\/ ?database 1 1 / })
+      .waitFor();
+    await region('By prefix').getByRole('link', { name: 'shop:' }).click();
+    await region('By prefix')
+      .getByRole('row', { name: /^shop:cart: 2 8.9 KiB/ })
+      .waitFor();
+    await page.getByRole('link', { name: 'shop:cart:1' }).click();
+    await region('Key details').getByRole('heading', { name: 'shop:cart:1' }).waitFor();
+    expect(JSON.parse((await cluster.rkv('usage', 'shop:')).stdout)).toMatchObject({
+      keys: 3,
+      prefixes: [{ prefix: 'shop:cart:', keys: 2 }],
+    });
+    await redis.del('wide', await redis.keys('shop:*'));
   });
 
   it('pages through the keys', async () => {
@@ -299,6 +374,37 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       await page.getByRole('row', { name: 'order:2 <b>é 2' }).waitFor();
       await search('@total:[100 200]');
       await page.getByText('No matches').waitFor();
+    });
+
+    it('hints at the braces of a tag, and hides the error while the corrected query runs', async () => {
+      await search('@status:open');
+      await page.getByText('needs braces: @status:{open}').waitFor();
+      let release = () => {};
+      const held = new Promise<void>((resolve) => {
+        release = resolve;
+      });
+      await page.route('**/index/search*', (route) => held.then(() => route.continue()), {
+        times: 1,
+      });
+      await search('@status:{open}');
+      await region('Query').locator('[aria-label=Loading], [aria-busy=true]').waitFor();
+      expect(await region('Query').getByRole('alert').count()).toBe(0);
+      release();
+      await page.getByText('1–20 of 22').waitFor();
+    });
+
+    it('shows no other index for a wrong link, and searches one that was empty', async () => {
+      await page.goto(`${url}#/indexes/index=notes`);
+      await page.getByText("there is no index 'notes'").waitFor();
+      expect(await region('Query').count()).toBe(0);
+      await redis.call('FT.CREATE', 'notes', 'PREFIX', 1, 'note:', 'SCHEMA', 'text', 'TEXT');
+      await page.getByText('The index has no documents').waitFor();
+      for (const key of ['note:1', 'note:2']) await redis.hset(key, 'text', 'hello');
+      await search('*');
+      await expect.poll(keys, WAIT).toEqual(['note:1', 'note:2']);
+      await redis.call('FT.DROPINDEX', 'notes', 'DD');
+      await page.getByText("there is no index 'notes'").waitFor();
+      await page.getByRole('link', { name: 'Indexes' }).click();
     });
 
     it('names a document that could not be indexed, and forgets a dropped index', async () => {
@@ -522,5 +628,20 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       await page.getByRole('heading', { name, level: 1 }).waitFor();
       await page.getByText('This page needs the admin right').waitFor();
     }
+  });
+
+  it('disables what a read-only user may not do, and says why', async () => {
+    async function expectDenied(...names: string[]) {
+      await page.getByText("user 'reader' has no permission").waitFor();
+      for (const name of names) {
+        expect(await button(name).first().isDisabled(), name).toBe(true);
+        expect(await button(name).first().getAttribute('title')).toMatch(/no permission/);
+      }
+    }
+    await page.getByRole('link', { name: 'Shards' }).click();
+    await expectDenied('Split', 'Transfer', 'Divide keyspace');
+    await page.goto(`${url}#/keys/greeting`);
+    await region('Key details').getByText('theirs').waitFor();
+    await expectDenied('Edit', 'Delete', 'New key');
   });
 });

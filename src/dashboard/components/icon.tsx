@@ -9,6 +9,7 @@ const PATHS = {
   commands: 'm5 7 5 5-5 5M13 17h6',
   slowlog: 'M7 3h10v4L7 17v4h10v-4L7 7z',
   clients: 'M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4',
+  usage: 'M4 4v16M4 7h16M4 12h10M4 17h5',
   metrics: 'M3 13h4l3-8 4 14 3-6h4',
   code: 'm8 7-5 5 5 5M16 7l5 5-5 5',
   theme: `${CIRCLE}M12 3v18M12 9l5-4M12 14l8-6M12 19l9-7`,

@@ -7,6 +7,7 @@ import {
 } from 'preact';
 import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Coverage } from '../../api/diagnostics.js';
+import type { Denials } from '../../api/key-details.js';
 import type { ApiError } from '../api.js';
 import { useSubmit } from '../hooks.js';
 import { Icon, type IconName } from './icon.js';
@@ -26,9 +27,29 @@ export const Card = ({ title, aside, children }: SectionProps & { aside?: Compon
   </section>
 );
 
-export const Button = ({ class: style = '', ...props }: ComponentProps<'button'>) => (
-  <button type="button" class={`button ${style}`} {...props} />
+/** With a `denial`, the button is disabled, and gives that as the reason. */
+export const Button = ({
+  class: style = '',
+  denial,
+  ...props
+}: ComponentProps<'button'> & { denial?: string | null }) => (
+  <button
+    type="button"
+    class={`button ${style}`}
+    {...props}
+    {...(denial && { disabled: true, title: denial })}
+  />
 );
+
+export const DenialsContext = createContext<Denials>({ administer: null, create: null });
+
+export const AdminButton = (props: ComponentProps<'button'>) => (
+  <Button {...props} denial={useContext(DenialsContext).administer} />
+);
+
+/** States why nearby buttons are disabled, since a touch screen shows no tooltip. */
+export const DenialNote = ({ denial }: { denial: string | null }) =>
+  denial && <p class="note muted sentence">{denial}.</p>;
 
 export const Field = ({ label, ...props }: { label: string } & ComponentProps<'input'>) => (
   <label>

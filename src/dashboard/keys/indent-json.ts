@@ -1,7 +1,7 @@
 import type { Bytes } from './bytes.js';
 
 /** A string, which may lack its end; an empty container; or a delimiter. */
-const TOKEN = /"(?:[^"\\]|\\.)*"?|\{\}|\[\]|[{}[\],:]/g;
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|\{\}|\[\]|[{}[\],:]/g;
 
 /**
  * Indents compact JSON text, which may be cut off anywhere. Parsing it instead would reorder members
@@ -10,8 +10,7 @@ const TOKEN = /"(?:[^"\\]|\\.)*"?|\{\}|\[\]|[{}[\],:]/g;
 export function indentJson(bytes: Bytes): string {
   const newLine = (level: number): string => `\n${'  '.repeat(level)}`;
   let depth = 0;
-  // In streaming mode, the decoder omits an incomplete last character.
-  return new TextDecoder().decode(bytes, { stream: true }).replace(TOKEN, (token) => {
+  return new TextDecoder().decode(bytes).replace(TOKEN, (token) => {
     if (token === '{' || token === '[') return token + newLine(++depth);
     if (token === '}' || token === ']') return newLine(--depth) + token;
     if (token === ',') return token + newLine(depth);

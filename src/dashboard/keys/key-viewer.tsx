@@ -1,10 +1,11 @@
 /** Shows a key, in a way that depends on its data type. The contents come from `KvService.inspect`. */
-import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { type ComponentChildren, createContext, Fragment } from 'preact';
+import { useContext, useMemo, useState } from 'preact/hooks';
 import type { BytesPreview, KeyDetails } from '../../api/key-details.js';
 import { download, request } from '../api.js';
 import {
   Button,
+  DenialNote,
   EmptyState,
   ErrorBanner,
   Loading,
@@ -19,6 +20,11 @@ import { DeleteDialog, EditDialog, type KeyRef, type KeyVersion, keyPath } from 
 import { indentJson } from './indent-json.js';
 
 const REFRESH_MS = 2000;
+/** Whole values can have megabytes. A watch still reports their changes. */
+const WHOLE_REFRESH_MS = 60_000;
+
+/** Shows the whole of each value that is cut off. Null where that is not possible. */
+const ShowWhole = createContext<(() => void) | null>(null);
 
 interface ValueView {
   describeLength(length: number): string;
@@ -30,17 +36,33 @@ export function Preview({
   totalBytes,
   format = toDisplay,
 }: BytesPreview & { format?: typeof toDisplay }) {
-  const bytes = fromBase64(base64);
-  const omitted = totalBytes - bytes.length;
+  const showWhole = useContext(ShowWhole);
+  const [text, omitted] = useMemo(() => {
+    const bytes = fromBase64(base64);
+    return [format(bytes), totalBytes - bytes.length] as const;
+  }, [base64, totalBytes, format]);
+  if (omitted === 0) return <>{text}</>;
+  const more = `${formatBytes(omitted)} more`;
   return (
     <>
-      {format(bytes)}
-      {omitted > 0 && <span class="tag">{formatBytes(omitted)} more</span>}
+      {text}
+      {showWhole ? (
+        <button type="button" class="tag link" onClick={showWhole}>
+          Show {more}
+        </button>
+      ) : (
+        <span class="tag">{more}</span>
+      )}
     </>
   );
 }
 
-const collectionView = (elementNoun: string, columns: readonly string[]): ValueView => ({
+/** @param narrowColumn - Keeps the width of its contents, up to a limit, however long the other column is. */
+const collectionView = (
+  elementNoun: string,
+  columns: readonly string[],
+  narrowColumn = 0,
+): ValueView => ({
   describeLength: (length) => plural(length, elementNoun),
   render: ({ elements }) => (
     <Table columns={columns}>
@@ -48,7 +70,9 @@ const collectionView = (elementNoun: string, columns: readonly string[]): ValueV
         <tr key={row}>
           {cells.map((cell, i) => (
             <td key={columns[i]} class="mono wrap">
-              <Preview {...cell} />
+              <div class={i === narrowColumn ? 'narrow' : undefined}>
+                <Preview {...cell} />
+              </div>
             </td>
           ))}
         </tr>
@@ -76,19 +100,26 @@ export const VALUE_VIEWS: Readonly<Record<string, ValueView>> = {
   },
   hash: collectionView('field', ['Field', 'Value']),
   list: collectionView('element', ['Index', 'Value']),
-  set: collectionView('member', ['Member']),
-  zset: collectionView('member', ['Member', 'Score']),
+  set: collectionView('member', ['Member'], -1),
+  zset: collectionView('member', ['Member', 'Score'], 1),
   stream: collectionView('message', ['ID', 'Fields']),
 };
 
 export const typeLabel = (type: string): string => (type === 'ReJSON-RL' ? 'JSON' : type);
 
-async function loadKey({ database, name }: KeyRef, cursor = '0'): Promise<KeyDetails & KeyVersion> {
+type LoadedKey = KeyDetails & KeyVersion & { readonly cursor: string };
+
+async function loadKey(
+  { database, name }: KeyRef,
+  isWhole: boolean,
+  cursor = '0',
+): Promise<LoadedKey> {
   const details = await request<KeyDetails>(
-    `inspect?key=${percentEncode(name)}&database=${database}&cursor=${cursor}`,
+    `inspect?key=${percentEncode(name)}&database=${database}&cursor=${cursor}&whole=${isWhole}`,
   );
   return {
     ...details,
+    cursor,
     database,
     name,
     expiresAt: details.ttlMs === null ? null : Date.now() + details.ttlMs,
@@ -98,10 +129,11 @@ async function loadKey({ database, name }: KeyRef, cursor = '0'): Promise<KeyDet
 /** Shows one key and follows its changes. Remount it to show a different key. */
 export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged(): void }) {
   const [cursors, setCursors] = useState<string[]>([]);
+  const [isWhole, setIsWhole] = useState(false);
   const [dialog, openDialog] = useDialog(onChanged);
   const { data, error, refresh } = usePolling(
-    () => loadKey({ database, name }, cursors.at(-1)),
-    REFRESH_MS,
+    () => loadKey({ database, name }, isWhole, cursors.at(-1)),
+    isWhole ? WHOLE_REFRESH_MS : REFRESH_MS,
     [cursors, dialog === null],
   );
   useWatch(`key=${percentEncode(name)}&database=${database}`, refresh);
@@ -113,8 +145,8 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
     download(keyPath({ database, name }), toDisplay(name)).catch(setDownloadError);
   }
 
-  function renderKey(details: KeyDetails & KeyVersion) {
-    const { type, revision, storedBytes, ttlMs, contents } = details;
+  function renderKey(details: LoadedKey) {
+    const { type, revision, storedBytes, ttlMs, contents, denials } = details;
     const view = VALUE_VIEWS[type];
     const value = type === 'string' ? fromBase64(contents!.elements[0]![0]!.base64) : null;
     return (
@@ -122,13 +154,21 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
         <header>
           <h2 class="mono">{toDisplay(name)}</h2>
           <div class="actions">
-            {value && <Button onClick={save}>Download</Button>}
+            {(value || type === 'ReJSON-RL') && <Button onClick={save}>Download</Button>}
             {value && value.length === contents?.length && (
-              <Button onClick={() => openDialog(<EditDialog target={details} value={value} />)}>
+              <Button
+                denial={denials.edit}
+                onClick={() => openDialog(<EditDialog target={details} value={value} />)}
+              >
                 Edit
               </Button>
             )}
-            <Button onClick={() => openDialog(<DeleteDialog target={details} />)}>Delete</Button>
+            <Button
+              denial={denials.delete}
+              onClick={() => openDialog(<DeleteDialog target={details} />)}
+            >
+              Delete
+            </Button>
           </div>
         </header>
         <dl>
@@ -144,13 +184,17 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
           <dd>{ttlMs === null ? 'Never' : `In ${formatDuration(ttlMs)}`}</dd>
         </dl>
         {view && contents ? (
-          view.render(contents)
+          // A new element for each page, so that it opens at its top.
+          <Fragment key={details.cursor}>
+            <ShowWhole value={() => setIsWhole(true)}>{view.render(contents)}</ShowWhole>
+          </Fragment>
         ) : (
           <EmptyState icon="code" title="No preview for this type">
             Use a Redis client to read it.
           </EmptyState>
         )}
         <Pager cursors={cursors} next={contents?.cursor ?? null} onChange={setCursors} />
+        <DenialNote denial={denials.delete ?? denials.edit} />
       </>
     );
   }
@@ -159,8 +203,8 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
   return (
     <>
       {isMissing ? (
-        <EmptyState icon="keys" title="This key no longer exists">
-          It was deleted or has expired.
+        <EmptyState icon="keys" title="This key does not exist">
+          It may have been deleted, or have expired.
         </EmptyState>
       ) : (
         <ErrorBanner error={error ?? downloadError} />

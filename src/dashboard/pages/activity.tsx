@@ -3,8 +3,8 @@ import { isFinished, type JobStatus } from '../../api/jobs.js';
 import type { LongCommandList, LongCommandStatus } from '../../api/status.js';
 import { post } from '../api.js';
 import {
+  AdminButton,
   Badge,
-  Button,
   Card,
   ConfirmDialog,
   EmptyState,
@@ -67,7 +67,7 @@ export function JobsPage() {
               </td>
               <td class="muted wrap">{describeJob(job)}</td>
               <td class="actions">
-                {!isFinished(job) && <Button onClick={() => stop(job)}>Stop</Button>}
+                {!isFinished(job) && <AdminButton onClick={() => stop(job)}>Stop</AdminButton>}
               </td>
             </tr>
           ))}
@@ -135,7 +135,7 @@ export function CommandsPage() {
               <td class="muted wrap">{describeCommand(command)}</td>
               <td class="actions">
                 {command.phase !== 'committing' && (
-                  <Button onClick={() => stop(command)}>Stop</Button>
+                  <AdminButton onClick={() => stop(command)}>Stop</AdminButton>
                 )}
               </td>
             </tr>

@@ -22,12 +22,11 @@ import {
 } from '../components/ui.js';
 import { formatBytes, formatCount, plural } from '../format.js';
 import { type Cluster, useResource, useRoute, useShortcuts } from '../hooks.js';
-import { fromBase64, percentEncode, toDisplay } from '../keys/bytes.js';
+import { keysLink } from '../keys/address.js';
+import { fromBase64, toDisplay } from '../keys/bytes.js';
 import { Preview } from '../keys/key-viewer.js';
 
 const DETAILS_REFRESH_MS = 10_000;
-/** The query `*` examines every document, so opening a larger index does not run it. */
-const MAX_PREVIEWED_DOCUMENTS = 10_000;
 const EXAMPLE_INDEX = `rkv exec FT.CREATE orders ON JSON PREFIX 1 order: SCHEMA \\
   '$.status' AS status TAG '$.total' AS total NUMERIC`;
 
@@ -46,7 +45,7 @@ const searchLink = (search: Search): string => `#/indexes/${new URLSearchParams(
 const display = (base64: string): string => toDisplay(fromBase64(base64));
 
 const KeyLink = ({ base64 }: { base64: string }) => (
-  <a class="link mono" href={`#/keys/${percentEncode(fromBase64(base64))}`}>
+  <a class="link mono" href={keysLink({ selected: fromBase64(base64), database: 0 })}>
     {display(base64)}
   </a>
 );
@@ -65,7 +64,13 @@ function Progress({ name, state, progress, fillingNodes }: IndexStatus) {
   );
 }
 
-const IndexList = ({ all, selected }: { all: readonly IndexStatus[]; selected: IndexStatus }) => (
+const IndexList = ({
+  all,
+  selected,
+}: {
+  all: readonly IndexStatus[];
+  selected?: IndexStatus | undefined;
+}) => (
   <Card title="Indexes" aside={<span class="muted">Sizes count one replica of each shard</span>}>
     <Table columns={['Index', 'State', 'Documents', 'Failures', 'Pending', 'Size', 'Backfill']}>
       {all.map((index) => (
@@ -151,6 +156,18 @@ function exampleQuery({ fields }: IndexDetails): string {
   return conditions.slice(0, 3).join(' ') || '*';
 }
 
+/** Finds a condition that lacks the braces or brackets of its field's type. */
+function syntaxHint({ fields }: IndexDetails, query: string): string | null {
+  for (const [, name, value = ''] of query.matchAll(/@([^\s:]+):\s*([^\s{[(][^\s)]*)/g)) {
+    const type = fields.find(({ attribute }) => display(attribute) === name)?.type;
+    if (type === 'TAG')
+      return `@${name} is a TAG field, so its value needs braces: @${name}:{${value}}`;
+    if (type === 'NUMERIC' || type === 'GEO')
+      return `@${name} is a ${type} field, so it needs brackets: @${name}:${EXAMPLE_CONDITIONS[type]}`;
+  }
+  return null;
+}
+
 /** Runs a search once, and again on `rerun`. It is not polled, since a query can be expensive. */
 function useSearch(
   { id, state, documents }: IndexStatus,
@@ -167,11 +184,12 @@ function useSearch(
   const [outcome, setOutcome] = useState<{ page?: SearchPage; error?: ApiError }>({});
   const [isBusy, setIsBusy] = useState(true);
   const isFilling = state === 'filling';
-  const needsQuery = query === '' && documents > MAX_PREVIEWED_DOCUMENTS;
+  const isEmpty = documents === 0;
   useEffect(() => {
-    if (isFilling || needsQuery) return undefined;
+    if (isFilling) return undefined;
     let isCurrent = true;
     setIsBusy(true);
+    setOutcome(({ page }) => (page ? { page } : {}));
     void request<SearchPage>(path)
       .then(
         (page) => ({ page }),
@@ -185,14 +203,17 @@ function useSearch(
     return () => {
       isCurrent = false;
     };
-  }, [path, runs, isFilling, needsQuery]);
-  return { ...outcome, isBusy, isFilling, needsQuery, rerun: () => setRuns(runs + 1) };
+  }, [path, query, runs, isFilling, isEmpty]);
+  return { ...outcome, isBusy, isFilling, rerun: () => setRuns(runs + 1) };
 }
 
 function Matches({ page, search }: { page: SearchPage; search: Search }) {
   const offset = Number(search.offset);
   const end = offset + page.matches.length;
-  const goTo = (next: number) => location.assign(searchLink({ ...search, offset: `${next}` }));
+  function goTo(next: number): void {
+    location.assign(searchLink({ ...search, offset: `${next}` }));
+    document.querySelector('[aria-label="Query"]')?.scrollIntoView();
+  }
   if (page.total === 0) {
     return (
       <EmptyState icon="search" title="No matches">
@@ -243,9 +264,10 @@ function Matches({ page, search }: { page: SearchPage; search: Search }) {
 
 function Query(props: { index: IndexStatus; details: IndexDetails; search: Search }) {
   const { index, details, search } = props;
-  const { page, error, isBusy, isFilling, needsQuery, rerun } = useSearch(index, search);
+  const { page, error, isBusy, isFilling, rerun } = useSearch(index, search);
   const [typed, setTyped] = useState(search.query);
   useEffect(() => setTyped(search.query), [search.query]);
+  const hint = (error || page?.total === 0) && !isBusy ? syntaxHint(details, search.query) : null;
   const field = useRef<HTMLInputElement>(null);
   useShortcuts({ '/': () => field.current?.focus() });
 
@@ -310,15 +332,10 @@ function Query(props: { index: IndexStatus; details: IndexDetails; search: Searc
           It never gives a partial answer. The query runs as soon as the index is ready.
         </EmptyState>
       )}
-      {!isFilling && needsQuery && (
-        <EmptyState icon="search" title="Enter a query">
-          Press <kbd>/</kbd> to start typing. The query <code>*</code> lists every document, which
-          is slow in a large index.
-        </EmptyState>
-      )}
-      {!isFilling && !needsQuery && (
+      {!isFilling && (
         <>
           <ErrorBanner error={error ?? null} />
+          {hint && <p class="note muted">{hint}</p>}
           {!page && !error && <Loading />}
           {page && (
             <div aria-busy={isBusy}>
@@ -348,6 +365,18 @@ export function IndexesPage({ status: { indexes = [] } }: Cluster) {
   const [, parameters] = useRoute();
   const wanted = Object.fromEntries(new URLSearchParams(parameters));
   const named = indexes.find(({ name }) => name === wanted.index);
+  if (wanted.index !== undefined && named === undefined) {
+    return (
+      <>
+        <ErrorBanner
+          error={{
+            message: `there is no index '${wanted.index}'${currentLogin() ? ' that you may search' : ''}.`,
+          }}
+        />
+        {indexes.length > 0 && <IndexList all={indexes} />}
+      </>
+    );
+  }
   const index = named ?? indexes[0];
   if (index === undefined) {
     return (

@@ -1,26 +1,27 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import type { KeyList } from '../../api/key-details.js';
 import { request } from '../api.js';
 import { Icon } from '../components/icon.js';
-import { Button, EmptyState, ErrorBanner, Loading, Pager, useDialog } from '../components/ui.js';
+import {
+  Button,
+  DenialsContext,
+  EmptyState,
+  ErrorBanner,
+  Loading,
+  Pager,
+  useDialog,
+} from '../components/ui.js';
 import { formatBytes } from '../format.js';
 import { usePolling, useRoute, useShortcuts, useWatch } from '../hooks.js';
-import {
-  type Bytes,
-  fromBase64,
-  fromHex,
-  fromText,
-  percentEncode,
-  toDisplay,
-  toText,
-} from '../keys/bytes.js';
+import { DATABASES, type KeysAddress, keysLink, parseKeysAddress } from '../keys/address.js';
+import { type Bytes, fromBase64, fromText, percentEncode, toDisplay } from '../keys/bytes.js';
 import { CreateDialog } from '../keys/dialogs.js';
 import { KeyViewer, typeLabel, VALUE_VIEWS } from '../keys/key-viewer.js';
 
 /** An ordered scan touches every shard, so the list refreshes slowly and waits for typing to end. */
 const REFRESH_MS = 4000;
 const TYPING_DELAY_MS = 150;
-const DATABASES = Array.from({ length: 16 }, (_, database) => database);
+const FIRST_PAGE: string[] = [];
 
 interface Search {
   readonly database: number;
@@ -49,43 +50,51 @@ function moveSelection(event: KeyboardEvent): void {
   next?.click();
 }
 
-/** The key in a location such as `#/keys/%61%62`. */
-function linkedKey(encoded = ''): Bytes | null {
-  return /^(%[0-9a-f]{2})+$/i.test(encoded) ? fromHex(encoded.replaceAll('%', '')) : null;
-}
-
 export function KeysPage() {
-  const linked = linkedKey(useRoute()[1]);
-  const firstPrefix = (linked && toText(linked)) ?? '';
-  const [search, setSearch] = useState<Search>({ database: 0, prefix: firstPrefix, cursors: [] });
-  const [typedPrefix, setTypedPrefix] = useState(firstPrefix);
-  const [selected, setSelected] = useState(linked);
+  const { selected, database, prefix } = parseKeysAddress(useRoute());
+  // Replacing the address keeps the arrow keys and typing from filling the browser's history.
+  const update = (change: Partial<KeysAddress>) =>
+    location.replace(
+      keysLink({ ...parseKeysAddress(location.hash.split('/').slice(1)), ...change }),
+    );
+  const setSelected = (name: Bytes) => update({ selected: name });
+  const listId = `${database} ${prefix}`;
+  const [paging, setPaging] = useState({ listId, cursors: FIRST_PAGE });
+  const cursors = paging.listId === listId ? paging.cursors : FIRST_PAGE;
+  const [typedPrefix, setTypedPrefix] = useState(prefix);
+  const denial = useContext(DenialsContext).create;
   const [dialog, openDialog] = useDialog();
   const create = () =>
-    openDialog(<CreateDialog database={search.database} onCreated={setSelected} />);
+    denial ?? openDialog(<CreateDialog database={database} onCreated={setSelected} />);
   const searchField = useRef<HTMLInputElement>(null);
-  const load = () => loadPage(search);
-  const { data: page, error, refresh } = usePolling(load, REFRESH_MS, [search, dialog === null]);
+  const load = () => loadPage({ database, prefix, cursors });
+  const {
+    data: page,
+    error,
+    refresh,
+  } = usePolling(load, REFRESH_MS, [listId, cursors, dialog === null]);
   useShortcuts({ '/': () => searchField.current?.focus(), n: create });
 
-  const { database, prefix, cursors } = search;
   // A watch makes the cluster record every matching write, so large ranges are only polled.
   const fitsOnePage = page?.cursor === null && cursors.length === 0;
   useWatch(fitsOnePage ? page.watchQuery : null, refresh);
   const selectedId = selected && percentEncode(selected);
   const tabStop = page?.keys.find(({ id }) => id === selectedId) ?? page?.keys[0];
 
+  const appliedPrefix = useRef(prefix);
   useEffect(() => {
-    if (typedPrefix === prefix) return undefined;
-    const apply = () => setSearch({ database, prefix: typedPrefix, cursors: [] });
-    const timer = setTimeout(apply, TYPING_DELAY_MS);
+    // The user may have typed on since their own prefix was applied.
+    if (prefix !== appliedPrefix.current) setTypedPrefix(prefix);
+    appliedPrefix.current = prefix;
+  }, [prefix]);
+  useEffect(() => {
+    if (typedPrefix === appliedPrefix.current) return undefined;
+    const timer = setTimeout(() => {
+      appliedPrefix.current = typedPrefix;
+      update({ prefix: typedPrefix });
+    }, TYPING_DELAY_MS);
     return () => clearTimeout(timer);
-  }, [typedPrefix, prefix, database]);
-
-  function selectDatabase(next: number): void {
-    setSelected(null);
-    setSearch({ database: next, prefix, cursors: [] });
-  }
+  }, [typedPrefix]);
 
   return (
     <>
@@ -105,13 +114,18 @@ export function KeysPage() {
         </div>
         <select
           aria-label="Database"
-          onChange={(event) => selectDatabase(event.currentTarget.selectedIndex)}
+          value={database}
+          onChange={(event) =>
+            update({ selected: null, database: event.currentTarget.selectedIndex })
+          }
         >
           {DATABASES.map((index) => (
-            <option key={index}>Database {index}</option>
+            <option key={index} value={index}>
+              Database {index}
+            </option>
           ))}
         </select>
-        <Button class="primary" onClick={create}>
+        <Button class="primary" denial={denial} onClick={create}>
           New key
         </Button>
       </div>
@@ -153,16 +167,16 @@ export function KeysPage() {
           <Pager
             cursors={cursors}
             next={page?.cursor ?? null}
-            onChange={(next) => setSearch({ ...search, cursors: next })}
+            onChange={(next) => setPaging({ listId, cursors: next })}
           />
         </section>
         <section class="card" aria-label="Key details">
           {selected ? (
             <KeyViewer
-              key={selectedId}
+              key={`${database} ${selectedId}`}
               database={database}
               name={selected}
-              onChanged={() => setSearch((current) => ({ ...current }))}
+              onChanged={refresh}
             />
           ) : (
             <EmptyState icon="keys" title="Select a key">

@@ -1,9 +1,19 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useContext, useEffect, useState } from 'preact/hooks';
 import { hasReport, type ShardStatus } from '../../api/status.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { post } from '../api.js';
 import { replicaState, ShardMap } from '../components/shard-map.js';
-import { Badge, Button, Card, ConfirmDialog, Field, Table, useDialog } from '../components/ui.js';
+import {
+  AdminButton,
+  Badge,
+  Card,
+  ConfirmDialog,
+  DenialNote,
+  DenialsContext,
+  Field,
+  Table,
+  useDialog,
+} from '../components/ui.js';
 import { formatBytes, formatCount, plural } from '../format.js';
 import { type Cluster, useRoute } from '../hooks.js';
 
@@ -143,7 +153,7 @@ export function ShardsPage({ status }: Cluster) {
   return (
     <>
       <ShardMap status={status} />
-      <Card title="Shards" aside={<Button onClick={divide}>Divide keyspace</Button>}>
+      <Card title="Shards" aside={<AdminButton onClick={divide}>Divide keyspace</AdminButton>}>
         <Table columns={COLUMNS}>
           {status.shards.map((shard) => (
             <tr
@@ -165,25 +175,28 @@ export function ShardsPage({ status }: Cluster) {
               </td>
               <FigureCells {...shard} />
               <td class="actions">
-                <Button
+                <AdminButton
                   disabled={shard.state !== 'serving' || bucketCount(shard) < 2}
                   onClick={() => openDialog(<SplitDialog shard={shard} />)}
                 >
                   Split
-                </Button>
-                <Button
+                </AdminButton>
+                <AdminButton
                   disabled={shard.leader === null || transferTargets(shard).length === 0}
                   onClick={() => openDialog(<TransferDialog shard={shard} />)}
                 >
                   Transfer
-                </Button>
+                </AdminButton>
                 {shard.pinnedTo !== undefined && (
-                  <Button onClick={() => openDialog(<UnpinDialog shard={shard} />)}>Unpin</Button>
+                  <AdminButton onClick={() => openDialog(<UnpinDialog shard={shard} />)}>
+                    Unpin
+                  </AdminButton>
                 )}
               </td>
             </tr>
           ))}
         </Table>
+        <DenialNote denial={useContext(DenialsContext).administer} />
       </Card>
       {dialog}
     </>

@@ -55,6 +55,7 @@ const command = (name: string, categories: string): AclCommand => ({
 export const REDIS = {
   get: command('get', 'read string fast'),
   mget: command('mget', 'read string fast'),
+  memoryUsage: command('memory|usage', 'read slow'),
   set: command('set', 'write string slow'),
   incrby: command('incrby', 'write string fast'),
   del: command('del', 'keyspace write slow'),

@@ -72,6 +72,7 @@ const EQUIVALENTS: ReadonlyMap<string, readonly AclCommand[]> = new Map(
     'rkv.del': [REDIS.del],
     'rkv.scan': [REDIS.scan],
     'rkv.walk': [REDIS.scan],
+    'rkv.usage': [REDIS.scan],
     'rkv.revision': [REDIS.exists],
     'rkv.xsetpending': [REDIS.xclaim],
     'rkv.xsetreleased': [REDIS.xclaim],

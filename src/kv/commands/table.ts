@@ -31,6 +31,7 @@ import { STREAM_READ_COMMANDS } from './stream-reads.js';
 import { STREAM_COMMANDS } from './streams.js';
 import { STRING_COMMANDS } from './strings.js';
 import { TRANSACTION_COMMANDS } from './transaction.js';
+import { USAGE_COMMAND } from './usage.js';
 
 export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STRING_COMMANDS,
@@ -50,6 +51,7 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...DUMP_COMMANDS,
   ...RKV_COMMANDS,
   ...KEYSPACE_COMMANDS,
+  USAGE_COMMAND,
   PURGE_COMMAND,
   ...STREAM_COMMANDS,
   ...STREAM_READ_COMMANDS,

@@ -65,6 +65,8 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
     'kv/:key',
     'browse',
     'inspect',
+    'usage',
+    'denials',
     'index',
     'index/failure',
     'index/search',

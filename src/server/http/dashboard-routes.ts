@@ -1,19 +1,24 @@
-/** Serves the dashboard's files and the private routes behind its key browser. */
+/** Serves the dashboard's files and the private routes behind its key browser and its page of usage. */
 import { readdir, readFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { Type } from '@sinclair/typebox';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { BytesPreview, KeyDetails, KeyList } from '../../api/key-details.js';
+import { CLUSTER_ADMIN } from '../../api/acl-rules.js';
+import type { Denials, KeyDetails, KeyList } from '../../api/key-details.js';
 import { decodeCursor, encodeCursor } from '../../api/kv-json.js';
+import type { UsagePage } from '../../api/usage.js';
 import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { peerAddress } from '../../common/listener.js';
 import { PACKAGE_ROOT } from '../../config/release.js';
+import { type Access, run } from '../../kv/access/access.js';
+import { REDIS } from '../../kv/access/categories.js';
+import type { Caller } from '../auth/caller.js';
+import { KeyInspector } from '../key-inspector.js';
 import type { CallContext } from '../kv-service.js';
 import { type App, strict } from './schema.js';
 import type { HttpServerOptions } from './types.js';
 
-const ELEMENT_PREVIEW_BYTES = 1024;
 const KEYS_PER_PAGE = 100;
 
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
@@ -40,7 +45,11 @@ async function loadFiles(): Promise<ReadonlyMap<string, Buffer>> {
   return files;
 }
 
+const denial = (caller: Caller, ...accesses: Access[]): string | null =>
+  caller.check(accesses)?.message ?? null;
+
 export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions): void {
+  const inspector = new KeyInspector(kv);
   // Read once, so that anonymous clients cannot occupy the thread pool that syncs the log.
   let files: ReturnType<typeof loadFiles> | undefined;
 
@@ -93,7 +102,7 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
       const keys = page.items.map(async ({ key, type = 'string' }) => ({
         base64: asBuffer(key).toString('base64'),
         type,
-        ...(await kv.size(context, key, type)),
+        ...(await inspector.size(context, key, type)),
       }));
       return { keys: await Promise.all(keys), cursor: page.cursor && encodeCursor(page.cursor) };
     },
@@ -102,29 +111,49 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
   app.get('/v1/inspect', {
     schema: {
       hide: true,
-      querystring: strict({ key: Type.String(), database: Type.Integer(), cursor: Type.String() }),
+      querystring: strict({
+        key: Type.String(),
+        database: Type.Integer(),
+        cursor: Type.String(),
+        whole: Type.Boolean(),
+      }),
     },
-    async handler({ caller, socket, query: { key, database, cursor } }): Promise<KeyDetails> {
+    async handler({
+      caller,
+      socket,
+      query: { key, database, cursor, whole },
+    }): Promise<KeyDetails> {
       const context = contextOf({ caller, socket }, database);
       const name = Buffer.from(key, 'latin1');
-      const { type, revision, ttlMs, contents } = await kv.inspect(context, name, cursor);
-      const { storedBytes } = await kv.size(context, name, type);
-      const textLength = type === 'string' || type === 'ReJSON-RL' ? contents?.length : undefined;
-      const maxBytes = textLength === undefined ? ELEMENT_PREVIEW_BYTES : undefined;
-      const preview = (bytes: Uint8Array): BytesPreview => ({
-        base64: asBuffer(bytes).toString('base64', 0, maxBytes),
-        totalBytes: textLength ?? bytes.length,
-      });
-      return {
-        type,
-        revision,
-        storedBytes,
-        ttlMs,
-        contents: contents && {
-          ...contents,
-          elements: contents.elements.map((parts) => parts.map(preview)),
-        },
+      const details = await inspector.inspect(context, name, { cursor, isWhole: whole });
+      const { storedBytes } = await inspector.size(context, name, details.type);
+      const write: Access = { kind: 'write', name };
+      const denials = {
+        edit: denial(caller, run(REDIS.set), write),
+        delete: denial(caller, run(REDIS.del), write),
       };
+      return { ...details, storedBytes, denials };
     },
+  });
+
+  app.get('/v1/usage', {
+    schema: {
+      hide: true,
+      querystring: strict({
+        prefix: Type.String(),
+        database: Type.Integer(),
+        cursor: Type.String(),
+      }),
+    },
+    handler: ({ caller, socket, query: { prefix, database, cursor } }): Promise<UsagePage> =>
+      kv.usage(contextOf({ caller, socket }, database), cursor, prefix),
+  });
+
+  app.get('/v1/denials', {
+    schema: { hide: true },
+    handler: async ({ caller }): Promise<Denials> => ({
+      administer: denial(caller, run(CLUSTER_ADMIN)),
+      create: denial(caller, run(REDIS.set)),
+    }),
   });
 }

@@ -15,12 +15,12 @@ import type { Field } from '../../kv/search/types.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { mayListIndex } from '../admin.js';
 import type { Caller } from '../auth/caller.js';
+import { ELEMENT_PREVIEW_BYTES, preview } from '../key-inspector.js';
 import type { CallContext } from '../kv-service.js';
 import { type App, strict } from './schema.js';
 import type { HttpServerOptions } from './types.js';
 
 const MAX_COLUMNS = 8;
-const VALUE_PREVIEW_BYTES = 1024;
 
 const base64 = (text: ByteKey): string => fromByteKey(text).toString('base64');
 
@@ -121,9 +121,7 @@ export function addIndexRoutes(app: App, { kv, admin, limits }: HttpServerOption
           key: asBuffer(key).toString('base64'),
           values: columns.map((column) => {
             const value = fields.get(column);
-            if (value === undefined) return null;
-            const start = asBuffer(value).toString('base64', 0, VALUE_PREVIEW_BYTES);
-            return { base64: start, totalBytes: value.length };
+            return value === undefined ? null : preview(value, ELEMENT_PREVIEW_BYTES);
           }),
         })),
       };

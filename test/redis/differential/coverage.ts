@@ -77,6 +77,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   'rkv.del': ['test/kv/commands/rkv.test.ts', 'rkv.del'],
   'rkv.scan': ['test/kv/commands/rkv.test.ts', 'rkv.scan'],
   'rkv.walk': ['test/kv/bucket-scan.test.ts', 'rkv.walk'],
+  'rkv.usage': ['test/kv/usage-scan.test.ts', 'rkv.usage'],
   'rkv.purge': ['test/kv/expiry.test.ts', 'rkv.purge'],
   'rkv.import': ['test/kv/commands/import.test.ts', 'rkv.import'],
   'rkv.checkpoint': ['test/kv/commands/import.test.ts', 'rkv.checkpoint'],

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Router } from '../../src/cluster/router/types.js';
 import { toRequest } from '../../src/kv/request.js';
+import { KeyInspector } from '../../src/server/key-inspector.js';
 import { KvService } from '../../src/server/kv-service.js';
 import { command, MemoryKeyspace } from '../kv/support/memory-keyspace.js';
 import { manualClock } from '../support/manual-clock.js';
@@ -21,13 +22,18 @@ describe('inspect', () => {
       },
     };
     const caller = memoryAccessControl().auth.anonymous();
-    const { type, revision, contents } = await new KvService(router, manualClock()).inspect(
+    const { type, revision, contents } = await new KeyInspector(
+      new KvService(router, manualClock()),
+    ).inspect(
       { caller, api: 'http', address: '', database: 0, timeoutMs: 1000 },
       Buffer.from('k'),
-      '0',
+      { cursor: '0', isWhole: false },
     );
     const [current] = run('rkv.revision k') as [number];
-    const text = contents?.elements.flat().join(' ');
+    const text = contents?.elements
+      .flat()
+      .map(({ base64 }) => atob(base64))
+      .join(' ');
     return { type, text, length: contents?.length, isCurrent: revision === current };
   }
 
