@@ -22,18 +22,19 @@ const STRING_TYPE: ValueType<'string'> = {
   restore: (_txn, key, pieces) => key.setString(Buffer.concat([...pieces]), null),
 };
 
-const VALUE_TYPES: readonly ValueType[] = [
-  STRING_TYPE,
-  HASH_TYPE,
-  LIST_TYPE,
-  SET_TYPE,
-  SORTED_SET_TYPE,
-  STREAM_TYPE,
-  JSON_TYPE,
-];
+const VALUE_TYPES: { readonly [Name in ValueType['name']]: ValueType<Name> } = {
+  string: STRING_TYPE,
+  hash: HASH_TYPE,
+  list: LIST_TYPE,
+  set: SET_TYPE,
+  zset: SORTED_SET_TYPE,
+  stream: STREAM_TYPE,
+  'ReJSON-RL': JSON_TYPE,
+};
 
-export const findValueType = (name: string | undefined): ValueType | undefined =>
-  VALUE_TYPES.find((type) => type.name === name);
+const byName: ReadonlyMap<string | undefined, ValueType> = new Map(Object.entries(VALUE_TYPES));
+
+export const findValueType = (name: string | undefined): ValueType | undefined => byName.get(name);
 
 /** Returns the type of an existing key. */
 export const valueType = (code: number): ValueType =>
