@@ -119,7 +119,11 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index: a query returns an expired key',
     edits: [
-      { file: 'src/kv/search/query/shard-source.ts', find: 'throw LOG_TIME_BEHIND;', replace: ';' },
+      {
+        file: 'src/kv/search/query/collect.ts',
+        find: 'source.checkExpiry(run, set);',
+        replace: '',
+      },
     ],
     caughtBy: scenario('before they are purged'),
   },
@@ -128,8 +132,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/search/query/shard-source.ts',
-        find: 'partlyExpired.push(row);',
-        replace: 'visit(row);',
+        find: 'dueBy(this.#logTime, fieldsExpireAt, alive)',
+        replace: 'dueBy(0, fieldsExpireAt, alive)',
       },
     ],
     caughtBy: scenario('before they are purged'),
@@ -190,59 +194,59 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     caughtBy: scenario('lets a drop finish'),
   },
   {
-    name: 'index: num_docs counts a pending key twice',
+    name: 'index: a query reuses the analysis of a pending key that has changed',
+    edits: [
+      {
+        file: 'src/kv/search/query/pending-runs.ts',
+        find: 'pending?.meta !== meta ||',
+        replace: 'pending === undefined ||',
+      },
+    ],
+    caughtBy: scenario('written again'),
+  },
+  {
+    name: 'index: a query counts an expired key',
     edits: [
       {
         file: 'src/kv/search/query/shard-source.ts',
-        find: 'for await (const rows of view.outdatedRows()) await add(rows, -1);',
-        replace: '',
-      },
-    ],
-    caughtBy: scenario('counts documents exactly'),
-  },
-  {
-    name: 'index: a broad query counts an expired key',
-    edits: [
-      {
-        file: 'src/kv/search/query/broad-rows.ts',
-        find: 'boolean => view.hasOnlyLiveRows(bucket, time);',
-        replace: 'boolean => true;',
+        find: 'view.withoutBits(expired)',
+        replace: 'view',
       },
     ],
     caughtBy: scenario('counts neither a key'),
   },
   {
-    name: 'index: a broad query counts a pending key twice',
+    name: 'index: scores count deleted documents',
     edits: [
       {
-        file: 'src/kv/search/query/broad-rows.ts',
-        find: 'count -= rows.filter(',
-        replace: 'void rows.filter(',
+        file: 'src/kv/search/query/collect.ts',
+        find: 'countBits(intersect(docs.slice(), live))',
+        replace: 'countBits(docs)',
       },
     ],
-    caughtBy: scenario('counts and pages the pending keys'),
+    caughtBy: [{ file: 'test/kv/search/query/execute.test.ts', test: 'scores with BM25' }],
   },
   {
-    name: 'index: a broad query drops ties at the end of its page',
+    name: 'index: a page ignores the keys of its ties',
     edits: [
       {
-        file: 'src/kv/search/query/broad-rows.ts',
-        find: 'term !== lastTerm || key < last.key',
-        replace: 'term !== lastTerm',
+        file: 'src/kv/search/query/selection.ts',
+        find: 'if (list.head < least.head!) least = list;',
+        replace: '',
       },
     ],
-    caughtBy: scenario('breaks a tie by key'),
+    caughtBy: [{ file: 'test/kv/search/query/pager.test.ts', test: 'a sort of all' }],
   },
   {
-    name: 'index: a broad query returns an array once per number',
+    name: 'index: a page is accepted after writes have moved it',
     edits: [
       {
-        file: 'src/kv/search/query/broad-rows.ts',
-        find: 'sortTerm(field, row) === wanted[next++]?.term',
-        replace: 'true',
+        file: 'src/kv/search/query/pager.ts',
+        find: 'if (isFound && (hasContent ||',
+        replace: 'if ((isFound || hasContent) && (hasContent ||',
       },
     ],
-    caughtBy: scenario('sorts an array'),
+    caughtBy: [{ file: 'test/kv/search/query/pager.test.ts', test: 'between two rounds' }],
   },
   {
     name: 'index: a shard accepts an outdated catalog',

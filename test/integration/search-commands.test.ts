@@ -77,6 +77,20 @@ it('runs in pipeline order, but not in MULTI', async () => {
   expect(replies.slice(9).join()).toMatch(/not allowed inside a transaction.*EXECABORT/);
 });
 
+it('ranks by the statistics of all shards, and finds a page across them', async () => {
+  const { all, run } = await open(1);
+  const keys = Array.from({ length: 300 }, (_, i) => `note:${100_000 + i}`);
+  await run('FT.CREATE notes PREFIX 1 note: SCHEMA text TEXT');
+  await all(...keys.map((key, i) => `HSET ${key} text ${i < 3 ? 'rare' : 'common'}`));
+  const [, , ...scored] = (await run('FT.SEARCH notes rare NOCONTENT WITHSCORES')) as Plain[];
+  const idf = Math.log(1 + (300 - 3 + 0.5) / (3 + 0.5));
+  for (const at of [0, 2, 4]) expect(Number(scored[at])).toBeCloseTo(idf, 9);
+  expect(await run('FT.SEARCH notes common LIMIT 295 999705')).toEqual([
+    297,
+    ...keys.slice(-2).flatMap((key) => [key, ['text', 'common']]),
+  ]);
+});
+
 it('notices that another node has replaced an index', async () => {
   const [first, second] = [await open(1), await open(2)];
   expect(await first.run(COUNT)).toEqual([40]);

@@ -468,6 +468,16 @@ it('counts documents exactly while some are pending', async () => {
   await audit();
 });
 
+it('finds the latest version of a pending key that is written again', async () => {
+  const { create, write, search, audit } = await open({ options: { flushAgeMs: 60_000 } });
+  await create();
+  await write(MANY.map((key) => `HSET ${key} tags red`));
+  expect(await search('red')).toEqual(MANY);
+  await write([`HSET ${MANY[0]} tags blue`, `DEL ${MANY[1]}`]);
+  expect([await search('red'), await search('blue')]).toEqual([MANY.slice(2), [MANY[0]]]);
+  await audit();
+});
+
 describe('a broad query', () => {
   const KEYS = Array.from({ length: 600 }, (_, i) => `order:${i}`);
   const ORDERINGS = [[], ['SORTBY', 'n'], ['SORTBY', 'n', 'DESC']];
