@@ -1,16 +1,16 @@
 /** An index over the dummy collections of the store tests. A document's terms are its values. */
 
 import { expect } from 'vitest';
-import { EMPTY_BYTES, toByteKey } from '../../../../src/common/bytes.js';
+import { toByteKey } from '../../../../src/common/bytes.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
 import { readPages } from '../../../../src/storage/engine/ordered-store.js';
 import { INDEX_RANGE } from '../../../../src/storage/store/encoding/keys.js';
 import { DocumentTree } from '../../../../src/storage/store/index/documents.js';
-import {
-  type DocumentKey,
-  type Row,
-  tableOf,
-} from '../../../../src/storage/store/index/encoding.js';
+import { tableOf } from '../../../../src/storage/store/index/encoding.js';
+import { hasBit } from '../../../../src/storage/store/index/run/bitmap.js';
+import type { DocumentRef } from '../../../../src/storage/store/index/run/types.js';
+import type { Segment } from '../../../../src/storage/store/index/segment.js';
+import { toAnalysis } from './run/helpers.js';
 import type { IndexView } from '../../../../src/storage/store/index/index-view.js';
 import type {
   Analyzer,
@@ -19,7 +19,7 @@ import type {
 } from '../../../../src/storage/store/index/types.js';
 import type { NodeState, NodeStateOptions } from '../../../../src/storage/store/node-state.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
-import { until } from '../collection-helpers.js';
+import { until, updateCollection } from '../collection-helpers.js';
 import { descriptorAt, GROUP, openState } from '../helpers.js';
 
 export const INDEX: IndexDefinition = {
@@ -35,7 +35,7 @@ async function readTerms(document: StoredDocument): Promise<string[]> {
   return [...new Set(elements.map(({ value }) => toByteKey(value).trim()))].sort();
 }
 
-/** Records the keys that it analyzes. A document with the value `bad` fails. */
+/** Records the keys that it analyzes. A document with the value `bad` fails, and one with `excluded` is none. */
 export class TestAnalyzer {
   readonly analyzed: string[] = [];
   /** Awaited after each document has been read. */
@@ -47,9 +47,8 @@ export class TestAnalyzer {
     await this.onRead(document.key);
     return (function* () {
       yield;
-      return terms.includes('bad')
-        ? { failure: 'bad' }
-        : { terms, data: EMPTY_BYTES, length: terms.length };
+      if (terms.includes('excluded')) return null;
+      return terms.includes('bad') ? { failure: 'bad' } : toAnalysis(terms);
     })();
   };
 }
@@ -91,21 +90,20 @@ export function openView(state: NodeState, shard: ShardState, id = INDEX.id): In
   return view as IndexView;
 }
 
-export async function readRows(view: IndexView, keys: readonly DocumentKey[]): Promise<Row[]> {
-  const rows: Row[] = [];
-  for await (const batch of view.rowsOf(keys)) rows.push(...batch);
-  return rows;
+/** The stored documents that have a term, and are visible in the view. */
+export async function findStored(view: IndexView, term: string): Promise<DocumentRef[]> {
+  const refs: DocumentRef[] = [];
+  for (const { run, live } of await view.runs()) {
+    const entry = await run.term(term);
+    for (const doc of entry ? (await run.postings(entry)).docs : [])
+      if (hasBit(live, doc)) refs.push(await run.document(doc));
+  }
+  return refs;
 }
 
 /** The keys that have a term, as a query finds them: from the postings, and from the pending documents. */
 export async function findInView(view: IndexView, term: string): Promise<string[]> {
-  const keys: string[] = [];
-  for await (const postings of view.postings([[term, `${term}\0`]])) {
-    for (const row of await readRows(view, postings)) {
-      expect(row.terms).toContain(term);
-      if (!view.isCleared(row.bucket, row.revision)) keys.push(row.key);
-    }
-  }
+  const keys = (await findStored(view, term)).map(({ key }) => key);
   for (const document of await view.readDocuments([...view.pending.values()])) {
     if (document === null || view.isCleared(document.tree.bucket, document.meta.revision)) continue;
     const terms = await readTerms(document);
@@ -127,6 +125,49 @@ export async function countIndexRecords(store: OrderedStore): Promise<Record<str
     for (const [key] of page) counts[tableOf(key)] = (counts[tableOf(key)] ?? 0) + 1;
   return counts;
 }
+
+export const segmentOf = (state: NodeState, group = GROUP): Segment =>
+  state.indexes.segment(state.shard(group).descriptor.spans[0]!.storagePrefix, INDEX.id)!;
+
+/** Waits until the store has exactly the records that the segment's runs need. */
+export async function awaitNoGarbage(state: NodeState, store: OrderedStore): Promise<void> {
+  await settle(state);
+  await until(async () => {
+    const { runs, manifest } = segmentOf(state);
+    const needed = runs.flatMap(({ stored, deleted }) => [
+      ...stored.storeKeys(false),
+      ...stored.deletionRecords(undefined, deleted),
+    ]);
+    const { d, s, r = 0, ...others } = await countIndexRecords(store);
+    const unneeded = manifest.garbage.length + Object.keys(others).length;
+    return d === 1 && s === 1 && r === needed.length && unneeded === 0;
+  });
+}
+
+export const keysUpTo = (count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `doc:${i}`).sort();
+
+export async function load(shard: ShardState, count: number, status = 'open'): Promise<void> {
+  for (const key of keysUpTo(count)) await updateCollection(shard, key, { status });
+}
+
+/** A promise that the test resolves. */
+export function gate() {
+  let open = (): void => undefined;
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return { open, opened };
+}
+
+/** With these, a few documents make many blocks, tiers and steps of a merge. */
+export const TINY_RUNS = {
+  columnDocuments: 3,
+  tableEntries: 2,
+  pageBytes: 16,
+  smallRunBytes: 200,
+  mergeStepBytes: 1,
+};
 
 export const isIndexRecord = (key: Buffer, table: string): boolean =>
   key.compare(INDEX_RANGE.gte) >= 0 && tableOf(key) === table;
