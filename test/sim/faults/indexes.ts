@@ -1,28 +1,47 @@
 /** Faults that widen the races of secondary indexes. Only search seeds have them. */
 
 import { toByteKey } from '../../../src/common/bytes.js';
+import { SegmentBatch } from '../../../src/storage/store/index/segment-batch.js';
 import type { ShardStore } from '../../../src/storage/store/shard-store.js';
 import { isIndexKey } from '../invariants/clean-stores.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Fault } from './fault.js';
 import { injectFailure } from './triggered.js';
 
+/** By the block cache of a running process, which its segments refer to. */
+const batchDelays = new WeakMap<object, () => Promise<void>>();
+const { write } = SegmentBatch.prototype;
+SegmentBatch.prototype.write = function (this: SegmentBatch) {
+  const delay = batchDelays.get(this.segment.source.cache!);
+  return delay ? delay().then(() => write.call(this)) : write.call(this);
+};
+
 /**
- * Makes the running process wait before it reads rows from the live store. The indexer does so after it
- * has read the documents that it has claimed, and a query after it has taken its snapshot.
+ * Makes the running process's indexer wait before it queues a batch, and so after it has read the
+ * documents or the runs that the batch depends on.
  *
- * @returns A function that stops delaying further reads.
+ * @returns A function that stops delaying further batches.
  */
-export function delayRowReads(node: SimNode, delay: () => Promise<void>): () => void {
+export function delayIndexBatches(node: SimNode, delay: () => Promise<void>): () => void {
+  const cache = node.indexes?.blockCache;
+  if (cache !== undefined) batchDelays.set(cache, delay);
+  return () => void (cache && batchDelays.get(cache) === delay && batchDelays.delete(cache));
+}
+
+/** Like `delayIndexBatches`, for the reads of blocks by queries and merges. It empties the cache first. */
+export function delayBlockReads(node: SimNode, delay: () => Promise<void>): () => void {
   const store = (node.states()[0] as ShardStore | undefined)?.context.store;
   if (store === undefined) return () => undefined;
+  node.indexes?.blockCache.resize(0);
   const { getMany, getIfCached } = store;
-  const isRow = (key: Uint8Array): boolean => isIndexKey(toByteKey(key));
+  const isBlock = (key: Uint8Array): boolean => isIndexKey(toByteKey(key));
   const delayed: Pick<typeof store, 'getMany' | 'getIfCached'> = {
     getMany: (keys) =>
-      keys.some(isRow) ? delay().then(() => getMany.call(store, keys)) : getMany.call(store, keys),
+      keys.some(isBlock)
+        ? delay().then(() => getMany.call(store, keys))
+        : getMany.call(store, keys),
     getIfCached: (key) => {
-      if (isRow(key)) return undefined;
+      if (isBlock(key)) return undefined;
       return getIfCached ? getIfCached.call(store, key) : (store.getSync(key) ?? null);
     },
   };
@@ -30,27 +49,28 @@ export function delayRowReads(node: SimNode, delay: () => Promise<void>): () => 
   return () => void Object.assign(store, { getMany, getIfCached });
 }
 
-export const INDEX_FAULTS: readonly Fault[] = [
-  {
-    kind: 'slow row reads',
-    weight: 20,
-    durationMs: [1_000, 6_000],
-    inject({ nodes }, rng) {
-      const maxMs = rng.pick([20, 200, 800]);
-      const undos = rng.subset(nodes, 700).map((node) => {
-        const process = node.running?.process;
-        const delays = rng.fork();
-        const delay = () =>
-          new Promise<void>((resolve) =>
-            process?.schedule(delays.below(maxMs), 'row read', resolve),
-          );
-        return delayRowReads(node, delay);
-      });
-      return () => {
-        for (const undo of undos) undo();
-      };
-    },
+const slowdown = (kind: string, slowDown: typeof delayBlockReads, limitsMs: number[]): Fault => ({
+  kind,
+  weight: 15,
+  durationMs: [1_000, 6_000],
+  inject({ nodes }, rng) {
+    const maxMs = rng.pick(limitsMs);
+    const undos = rng.subset(nodes, 700).map((node) => {
+      const process = node.running?.process;
+      const delays = rng.fork();
+      const delay = () =>
+        new Promise<void>((resolve) => process?.schedule(delays.below(maxMs), kind, resolve));
+      return slowDown(node, delay);
+    });
+    return () => {
+      for (const undo of undos) undo();
+    };
   },
+});
+
+export const INDEX_FAULTS: readonly Fault[] = [
+  slowdown('slow index batches', delayIndexBatches, [20, 200, 800]),
+  slowdown('slow block reads', delayBlockReads, [1, 5, 20]),
   {
     // Expired keys and fields are otherwise purged before most queries can meet them.
     kind: 'late purges',

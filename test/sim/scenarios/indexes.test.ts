@@ -9,7 +9,7 @@ import { groupId, META_GROUP } from '../../../src/shard/ids.js';
 import { INDEX_TABLES, sealRecord, tableOf } from '../../../src/storage/store/index/encoding.js';
 import type { ShardStore } from '../../../src/storage/store/shard-store.js';
 import type { Plain } from '../../redis/support/resp-client.js';
-import { delayRowReads } from '../faults/indexes.js';
+import { delayBlockReads, delayIndexBatches } from '../faults/indexes.js';
 import { isIndexKey } from '../invariants/clean-stores.js';
 import { Indexes } from '../invariants/indexes.js';
 import { answerOf, infoNumber, isError, Searches } from '../invariants/searches.js';
@@ -114,10 +114,10 @@ async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}
     return { release, reached: () => scenario.until('a step is held', () => held.length > 0) };
   }
 
-  /** Holds the next read of rows on a node. */
-  function holdRowRead(node = 1) {
+  /** Holds the indexer's next batch on a node, or whatever else `delay` applies to. */
+  function holdIndexer(node = 1, delay = delayIndexBatches) {
     let resume: (() => void) | undefined;
-    const stop = delayRowReads(scenario.node(node), () => {
+    const stop = delay(scenario.node(node), () => {
       stop();
       return new Promise((resolve) => {
         resume = resolve;
@@ -157,7 +157,7 @@ async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}
     startQuery,
     startSearch,
     holdSteps,
-    holdRowRead,
+    holdIndexer,
     audit,
   };
 }
@@ -198,17 +198,17 @@ const RESHARDINGS = {
 
 describe('a flush that stores a key again after the indexer has claimed it', () => {
   it.for(['keeps running', 'loses power'])('is indexed if the node %s', async (fate) => {
-    const { scenario, create, write, search, holdRowRead, audit } = await open();
+    const { scenario, create, write, search, holdIndexer, audit } = await open();
     await create();
-    const claim = holdRowRead();
+    const claim = holdIndexer();
     await write([`HSET ${FIRST} tags red`]);
     await claim.reached();
     await write([`HSET ${FIRST} tags blue`]);
     await scenario.advance(SETTLE_MS);
-    const nextClaim = holdRowRead();
+    const nextClaim = holdIndexer();
     claim.release();
     await scenario.advance(SETTLE_MS);
-    // The row now says `red`, and only the marker tells that it is wrong.
+    // The run now says `red`, and only the marker tells that it is wrong.
     if (fate === 'loses power') {
       scenario.cutPower(1);
       await scenario.start(1);
@@ -221,9 +221,9 @@ describe('a flush that stores a key again after the indexer has claimed it', () 
 });
 
 it('finds a key that is dirty, marked or indexed', async () => {
-  const { scenario, create, write, search, holdRowRead, audit } = await open();
+  const { scenario, create, write, search, holdIndexer, audit } = await open();
   await create();
-  const claim = holdRowRead();
+  const claim = holdIndexer();
   await write([`HSET ${FIRST} tags red`]);
   expect(await search('red')).toEqual([FIRST]);
   await claim.reached();
@@ -234,11 +234,11 @@ it('finds a key that is dirty, marked or indexed', async () => {
   expect(await search('red')).toEqual([FIRST]);
 });
 
-it('answers from its snapshot while the indexer replaces the rows', async () => {
-  const { scenario, create, write, startSearch, holdRowRead, audit } = await open();
+it('answers from its snapshot while the indexer replaces the documents', async () => {
+  const { scenario, create, write, startSearch, holdIndexer, audit } = await open();
   await write([`HSET ${FIRST} tags red`, `HSET ${SECOND} tags blue`]);
   await create();
-  const read = holdRowRead();
+  const read = holdIndexer(1, delayBlockReads);
   const result = startSearch('red');
   await read.reached();
   await write(['MULTI', `HSET ${FIRST} tags blue`, `HSET ${SECOND} tags red`, 'EXEC']);
@@ -385,10 +385,10 @@ describe.for(['split', 'merge', 'snapshot', 'restart'] as const)('a %s', (event)
   };
 
   it('starts no backfill, and loses no marker', async () => {
-    const { scenario, create, write, search, holdRowRead, audit } = await openWithOrders();
+    const { scenario, create, write, search, holdIndexer, audit } = await openWithOrders();
     await create();
     const happen = await prepare(scenario);
-    const claim = holdRowRead();
+    const claim = holdIndexer();
     await write(MANY.map((key) => `HSET ${key} tags blue`));
     await claim.reached();
     await happen();
@@ -444,7 +444,58 @@ describe.for(['split', 'merge', 'snapshot', 'restart'] as const)('a %s', (event)
   });
 });
 
-it('does not bring back the rows of keys that FLUSHDB has removed', async () => {
+describe('a merge of runs', () => {
+  const KEYS = Array.from({ length: 32 }, (_, i) => `${FIRST}${String(i).padStart(2, '0')}`);
+
+  it.for(['keeps running', 'loses power'])(
+    'loses no deletion, and spares an open view, if the node %s',
+    async (fate) => {
+      const { scenario, catalog, create, write, search, startSearch, holdIndexer, audit } =
+        await open({ indexLimits: { mergeStepBytes: 1, pageBytes: 256 } });
+      await create();
+      const { indexes } = scenario.node(1);
+      const { storagePrefix } = scenario.node(1).states()[1]!.descriptor.spans[0]!;
+      const segment = indexes!.segment(storagePrefix, catalog()[0]!.id)!;
+      const addRun = (run: number) =>
+        write(KEYS.filter((_, i) => i % 4 === run).map((key) => `HSET ${key} tags red`));
+      for (const run of [0, 1, 2]) {
+        await addRun(run);
+        await audit();
+      }
+      const lastRun = holdIndexer();
+      await addRun(3);
+      await lastRun.reached();
+      const firstStep = holdIndexer();
+      lastRun.release();
+      await firstStep.reached();
+      expect([segment.runs.length, segment.unfinishedRuns.size]).toEqual([4, 1]);
+
+      const read = holdIndexer(1, delayBlockReads);
+      const early = startSearch('red');
+      await read.reached();
+      await write([`DEL ${KEYS[0]}`, `HSET ${KEYS[1]} tags blue`]);
+      await scenario.advance(SETTLE_MS);
+      const deletions = holdIndexer();
+      firstStep.release();
+      await deletions.reached();
+      if (fate === 'loses power') {
+        scenario.cutPower(1);
+        await scenario.start(1);
+        await scenario.makeLeader(1);
+      } else {
+        deletions.release();
+        await scenario.until('the runs are merged', () => segment.retired.length === 4);
+        expect(segment.runs.at(-1)?.deletedCount).toBe(2);
+        read.release();
+        expect(await early()).toEqual(KEYS);
+      }
+      await audit();
+      expect([await search('red'), await search('blue')]).toEqual([KEYS.slice(2), [KEYS[1]]]);
+    },
+  );
+});
+
+it('does not bring back the documents of keys that FLUSHDB has removed', async () => {
   const { create, write, search, audit } = await open();
   await write(MANY.map((key) => `HSET ${key} tags red`));
   await create();
@@ -455,10 +506,10 @@ it('does not bring back the rows of keys that FLUSHDB has removed', async () => 
 });
 
 it('counts documents exactly while some are pending', async () => {
-  const { scenario, create, write, holdRowRead, audit } = await open();
+  const { scenario, create, write, holdIndexer, audit } = await open();
   await write([`HSET ${FIRST} n 1`, `HSET ${SECOND} n 2`]);
   await create();
-  const claim = holdRowRead();
+  const claim = holdIndexer();
   await write([`HSET ${FIRST} n 3`]);
   await claim.reached();
   await write([`DEL ${SECOND}`, `HSET ${REMOTE} n 4`, `HSET ${REMOTE}2 bad unknown`]);
@@ -528,10 +579,10 @@ describe('a broad query', () => {
   });
 
   it('counts and pages the pending keys as they are now', async () => {
-    const { write, compareBoth, holdRowRead, audit } = await openWithOrders();
+    const { write, compareBoth, holdIndexer, audit } = await openWithOrders();
     await write([`HSET ${KEYS[1]} bad unknown`]);
     await audit();
-    const claim = holdRowRead();
+    const claim = holdIndexer();
     await write([`DEL ${KEYS.slice(0, 12).join(' ')}`]);
     await claim.reached();
     await write(['HSET order:! tags red n -500', `HSET ${KEYS[13]} tags red n 500`]);
@@ -558,11 +609,11 @@ describe('a broad query', () => {
 });
 
 it('reports a backlog as indexing, with a count that is not too low', async () => {
-  const { scenario, create, write, holdRowRead, holdSteps, audit } = await open({
+  const { scenario, create, write, holdIndexer, holdSteps, audit } = await open({
     indexLimits: { delayQueriesBytes: 1 },
   });
   await create();
-  const claims = [1, 2, 3].map((node) => holdRowRead(node));
+  const claims = [1, 2, 3].map((node) => holdIndexer(node));
   await write([`HSET ${FIRST} n 1`]);
   for (const claim of claims) await claim.reached();
   const commit = holdSteps(({ name, replica }) => name === 'commit' && replica.group === 1);
@@ -573,21 +624,20 @@ it('reports a backlog as indexing, with a count that is not too low', async () =
   await audit();
 });
 
-it.for(['a missing posting', 'a leaked posting', 'a missing row'])(
+it.for(['a missing block', 'a replaced block', 'a missing manifest'])(
   'repairs %s that the scrubber finds',
   async (damage) => {
     const { scenario, create, write, search, audit } = await open({ isDamaged: true });
     await write([`HSET ${FIRST} tags red`]);
     await create();
     const node = scenario.node(1);
-    const table = damage.endsWith('row') ? INDEX_TABLES.rows : INDEX_TABLES.postings;
+    const table = damage.endsWith('block') ? INDEX_TABLES.runs : INDEX_TABLES.manifest;
     const key = [...node.store.keys()]
       .filter(isIndexKey)
       .map(fromByteKey)
       .find((each) => tableOf(each) === table)!;
     const batch = (node.states()[0] as ShardStore).context.store.batch();
-    const leaked = Buffer.concat([key, Buffer.from('gone')]);
-    if (damage === 'a leaked posting') batch.put(leaked, sealRecord(leaked));
+    if (damage === 'a replaced block') batch.put(key, sealRecord(key, Buffer.from('other')));
     else batch.del(key);
     void batch
       .write()

@@ -31,10 +31,10 @@ const MARKERS_PER_STEP = 128;
 
 /** The segment changes only once the batch is in the store, and then in one synchronous step. */
 export class SegmentBatch {
+  readonly segment: Segment;
   /** The marks whose keys this batch brings up to date. */
   readonly done: Mark[] = [];
   readonly #context: BatchContext;
-  readonly #segment: Segment;
   readonly #records: StoreRecord[][] = [];
   readonly #progress = new Map<number, Mutable<Progress> | null>();
   readonly #deleted = new Map<StoredRun, Bitmap>();
@@ -43,14 +43,14 @@ export class SegmentBatch {
 
   constructor(context: BatchContext, segment: Segment) {
     this.#context = context;
-    this.#segment = segment;
+    this.segment = segment;
   }
 
   /** The bucket's progress after this batch, which the caller may change. */
   progress(bucket: number): Mutable<Progress> {
     let progress = this.#progress.get(bucket);
     if (!progress) {
-      progress = { ...(this.#segment.progress[bucket] ?? this.#segment.fail()) };
+      progress = { ...(this.segment.progress[bucket] ?? this.segment.fail()) };
       this.#progress.set(bucket, progress);
     }
     return progress;
@@ -64,7 +64,7 @@ export class SegmentBatch {
   deleted(stored: StoredRun): Bitmap {
     let deleted = this.#deleted.get(stored);
     if (deleted === undefined) {
-      const current = this.#segment.runs.find((each) => each.stored === stored);
+      const current = this.segment.runs.find((each) => each.stored === stored);
       deleted = current?.deleted.slice() ?? newBitmap(stored.run.size);
       this.#deleted.set(stored, deleted);
     }
@@ -78,7 +78,7 @@ export class SegmentBatch {
 
   /** Takes the remaining blocks, and makes the run a part of the segment. At most once per batch. */
   addRun(output: RunOutput, header: RunHeader, replaced: readonly StoredRun[] = []): StoredRun {
-    this.#added = new StoredRun(this.#segment.source, output.id, output.finish(header), header);
+    this.#added = new StoredRun(this.segment.source, output.id, output.finish(header), header);
     this.addBlocks(output);
     for (const stored of replaced) this.#replaced.add(stored);
     return this.#added;
@@ -86,7 +86,7 @@ export class SegmentBatch {
 
   /** Also deletes the replaced runs that have no readers left. */
   async write(): Promise<void> {
-    const segment = this.#segment;
+    const { segment } = this;
     const { writer, clock } = this.#context;
     const progress = [...segment.progress];
     for (const [bucket, changed] of this.#progress) {
@@ -122,7 +122,7 @@ export class SegmentBatch {
 
   /** Divides the runs into those that stay, and those that are replaced or have no document left. */
   #applyDeletions(): { runs: RunState[]; removed: RunState[] } {
-    const all = [...this.#segment.runs];
+    const all = [...this.segment.runs];
     const added = this.#added;
     if (added) all.push({ stored: added, deleted: newBitmap(added.run.size), deletedCount: 0 });
     const runs: RunState[] = [];
@@ -143,7 +143,7 @@ export class SegmentBatch {
 
   /** No flush runs while the writer fills this batch, so the marks cannot change in between. */
   *#fill(batch: BatchBuilder, manifest: Buffer, unread: readonly RunState[]): Steps {
-    const segment = this.#segment;
+    const { segment } = this;
     for (const [storeKey, stored] of this.#records.flat()) {
       batch.put(storeKey, stored);
       yield;
@@ -164,6 +164,6 @@ export class SegmentBatch {
   #onRunDeleted({ id, run }: StoredRun): void {
     const { blockCache, reclaimer } = this.#context;
     for (const { blocks } of run.header.streams) for (const info of blocks) blockCache.delete(info);
-    reclaimer.compactRange(this.#segment.keys.run(id), run.bytes);
+    reclaimer.compactRange(this.segment.keys.run(id), run.bytes);
   }
 }

@@ -7,11 +7,10 @@ import { readPages } from '../../../../src/storage/engine/ordered-store.js';
 import { INDEX_RANGE } from '../../../../src/storage/store/encoding/keys.js';
 import { DocumentTree } from '../../../../src/storage/store/index/documents.js';
 import { tableOf } from '../../../../src/storage/store/index/encoding.js';
+import type { IndexView } from '../../../../src/storage/store/index/index-view.js';
 import { hasBit } from '../../../../src/storage/store/index/run/bitmap.js';
 import type { DocumentRef } from '../../../../src/storage/store/index/run/types.js';
 import type { Segment } from '../../../../src/storage/store/index/segment.js';
-import { toAnalysis } from './run/helpers.js';
-import type { IndexView } from '../../../../src/storage/store/index/index-view.js';
 import type {
   Analyzer,
   IndexDefinition,
@@ -21,6 +20,7 @@ import type { NodeState, NodeStateOptions } from '../../../../src/storage/store/
 import type { ShardState } from '../../../../src/storage/store/types.js';
 import { until, updateCollection } from '../collection-helpers.js';
 import { descriptorAt, GROUP, openState } from '../helpers.js';
+import { toAnalysis } from './run/helpers.js';
 
 export const INDEX: IndexDefinition = {
   id: 7,
@@ -166,7 +166,7 @@ export const TINY_RUNS = {
   tableEntries: 2,
   pageBytes: 16,
   smallRunBytes: 200,
-  mergeStepBytes: 1,
+  mergeStepBytes: 300,
 };
 
 export const isIndexRecord = (key: Buffer, table: string): boolean =>

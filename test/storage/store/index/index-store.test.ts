@@ -2,13 +2,17 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { groupId, replicaId, revision, storagePrefix } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import { readFirstPage } from '../../../../src/storage/engine/ordered-store.js';
 import { encodeDescriptor } from '../../../../src/storage/store/encoding/descriptor.js';
-import { receiveIndexRecord } from '../../../../src/storage/store/index/transfer.js';
-import { manualClock } from '../../../support/manual-clock.js';
-import { INDEX_ID_AT, SegmentKeys, sealRecord } from '../../../../src/storage/store/index/encoding.js';
+import {
+  INDEX_ID_AT,
+  SegmentKeys,
+  sealRecord,
+} from '../../../../src/storage/store/index/encoding.js';
 import { STREAMS } from '../../../../src/storage/store/index/run/header.js';
 import { INDEX_CHANGED } from '../../../../src/storage/store/index/segment.js';
-import { readFirstPage } from '../../../../src/storage/engine/ordered-store.js';
+import { receiveIndexRecord } from '../../../../src/storage/store/index/transfer.js';
+import { manualClock } from '../../../support/manual-clock.js';
 import {
   advanceApplied,
   installSnapshot,
@@ -28,23 +32,23 @@ import {
   testClock,
 } from '../helpers.js';
 import {
+  awaitNoGarbage,
   countIndexRecords,
   expectIntact,
   find,
   findInView,
+  findStored,
+  gate,
   INDEX,
   isIndexRecord,
+  keysUpTo,
+  load,
   openIndexedShard,
   openNode,
   openView,
-  awaitNoGarbage,
-  findStored,
-  gate,
-  keysUpTo,
-  load,
   segmentOf,
-  TINY_RUNS,
   settle,
+  TINY_RUNS,
 } from './helpers.js';
 
 describe('an index', () => {
@@ -755,10 +759,12 @@ it('agrees with a model under random writes, flushes, views and restarts', async
     { weight: 5, arbitrary: fc.constantFrom('flush', 'turn', 'turn', 'query') },
     { weight: 1, arbitrary: fc.constantFrom('restart', 'recreate') },
   );
-  const limits = fc.record({
-    stepDocuments: fc.constantFrom(1, 100),
-    markMemoryBytes: fc.constantFrom(1, 1e6),
-  }).map((chosen) => ({ ...TINY_RUNS, ...chosen }));
+  const limits = fc
+    .record({
+      stepDocuments: fc.constantFrom(1, 100),
+      markMemoryBytes: fc.constantFrom(1, 1e6),
+    })
+    .map((chosen) => ({ ...TINY_RUNS, ...chosen }));
   const property = fc.asyncProperty(
     fc.array(step, { minLength: 30, maxLength: 60 }),
     limits,

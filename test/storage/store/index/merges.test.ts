@@ -62,7 +62,9 @@ describe('the number of runs', () => {
   });
 
   it('grows with the documents once runs have their largest size', async () => {
-    const node = await openIndexedShard({ indexLimits: { stepDocuments: 10, maxRunDocuments: 50 } });
+    const node = await openIndexedShard({
+      indexLimits: { stepDocuments: 10, maxRunDocuments: 50 },
+    });
     await load(node.shard, 300);
     await awaitNoGarbage(node.state, node.store);
     expect(Math.max(...runSizes(node))).toBeLessThanOrEqual(50);
@@ -81,8 +83,8 @@ it('rewrites a run once a third of it is deleted', async () => {
 });
 
 describe('a merge in several steps', () => {
-  const COUNT = 400;
-  const indexLimits: Partial<IndexLimits> = { ...TINY_RUNS, smallRunBytes: 1e6 };
+  const COUNT = 80;
+  const indexLimits: Partial<IndexLimits> = { ...TINY_RUNS, pageBytes: 1024, smallRunBytes: 1e6 };
 
   /** Makes four runs, whose merge waits for disk space. */
   async function openMerging(store?: OrderedStore) {
@@ -185,7 +187,9 @@ describe('a merge in several steps', () => {
     const { storagePrefix } = shard.descriptor.spans[0]!;
     const { range, spans } = descriptorAt(storagePrefix, { range: { first: 0, last: 127 } });
     const child = { shard: groupId(2), range: { first: 128, last: 255 } };
-    await duringMerge(node, () => shard.split({ range, spans }, descriptorAt(storagePrefix, child)));
+    await duringMerge(node, () =>
+      shard.split({ range, spans }, descriptorAt(storagePrefix, child)),
+    );
     await until(() => segmentOf(state).progress[255] === null && runSizes(node).length === 1);
     await awaitNoGarbage(state, store);
     const lower = keysUpTo(COUNT).filter((key) => refFor(key).bucket < 128);

@@ -28,8 +28,8 @@ export interface MergeResult {
 /** Yields wherever its caller may pause it, or take the blocks that it has written. */
 export type Merging<T = void> = AsyncGenerator<void, T, undefined>;
 
-/** A unit is about the work of copying one posting. */
-const UNITS_PER_STEP = 8192;
+/** A unit is about the work of copying one posting. A step has this many for each byte of a page. */
+const UNITS_PER_PAGE_BYTE = 1 / 2;
 const ENTRY_UNITS = 8;
 const BYTES_PER_UNIT = 16;
 
@@ -111,7 +111,7 @@ export async function* mergeRuns(
   sink: BlockSink,
   limits: BlockLimits,
 ): Merging<MergeResult> {
-  const merger = new Merger(inputs, new RunWriter(sink, limits));
+  const merger = new Merger(inputs, new RunWriter(sink, limits), limits);
   yield* merger.mergeDocuments();
   yield* merger.mergeTerms();
   const columns = new Map<number, ColumnValues['kind']>();
@@ -128,11 +128,13 @@ class Merger {
   readonly #kept: readonly Bitmap[];
   /** The input of each new document. */
   readonly #sources: Uint8Array;
+  readonly #unitsPerStep: number;
   #size = 0;
   #units = 0;
 
-  constructor(inputs: readonly MergeInput[], writer: RunWriter) {
+  constructor(inputs: readonly MergeInput[], writer: RunWriter, { pageBytes }: BlockLimits) {
     this.writer = writer;
+    this.#unitsPerStep = UNITS_PER_PAGE_BYTE * pageBytes;
     this.#runs = inputs.map(({ run }) => run.uncached());
     this.#kept = inputs.map(({ kept }) => kept);
     this.numbers = inputs.map(({ run }) => new Int32Array(run.size).fill(-1));
@@ -142,7 +144,7 @@ class Merger {
   /** Counts work, and returns true if it is time to yield. */
   #spend(units: number): boolean {
     this.#units += units;
-    if (this.#units < UNITS_PER_STEP) return false;
+    if (this.#units < this.#unitsPerStep) return false;
     this.#units = 0;
     return true;
   }
@@ -197,7 +199,7 @@ class Merger {
   #copyPostings(active: PostingCursor[]): Promise<void> | undefined {
     const { writer } = this;
     const out = writer.positions;
-    while (active.length > 0 && this.#units < UNITS_PER_STEP) {
+    while (active.length > 0 && this.#units < this.#unitsPerStep) {
       let best = 0;
       for (let i = 1; i < active.length; i++) if (active[i]!.doc < active[best]!.doc) best = i;
       const cursor = active[best]!;
