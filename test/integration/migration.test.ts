@@ -522,6 +522,10 @@ it('lets a user without the backup right export only keys that stay the same', a
     stderr: expect.stringContaining('search indexes, so they are left out'),
   });
 
+  // Keys that keep expiring are no change.
+  const brief = Array.from({ length: 2000 }, (_, i) => ['set', `shop:t${i}`, 1, 'px', 5 * (i + 1)]);
+  await target.pipeline(brief).exec();
+
   await whileWriting(transfer(target), async () => {
     expect(await exportAs('shop', '--prefix', 'shop:')).toMatchObject(quiet);
     // Without the right to count the keys in a transaction, any write could hide a key.
