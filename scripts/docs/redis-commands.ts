@@ -70,7 +70,7 @@ export function redisCommandReference(): string[] {
   });
   unsupported.push([
     'All other `FT.*` commands',
-    'rkv has no aggregations, cursors, aliases, suggestions, synonyms or spell checks, and an index cannot be altered.',
+    'rkv has no hybrid queries, suggestions, synonyms or spell checks.',
   ]);
   for (const [prefix, feature] of UNSUPPORTED_MODULES)
     unsupported.push([`\`${displayName(prefix)}*\``, `rkv has no ${feature}.`]);

@@ -51,6 +51,9 @@ export const IMPORT_COPY_CLUSTER_VERSION = 15;
 /** Secondary indexes as runs of blocks. Below it, this build neither builds, sends nor answers an index. */
 export const BLOCK_INDEX_CLUSTER_VERSION = 15;
 
+/** Aliases, FT.ALTER and FILTER in the catalog of indexes. */
+export const INDEX_EDITS_CLUSTER_VERSION = 15;
+
 /** XNACK and the released entries that it stores, INCREX, BYPOLYGON, and ACL rules that name new commands. */
 export const NEWER_COMMANDS_CLUSTER_VERSION = 15;
 

@@ -5,6 +5,7 @@ const MIB = 1024 * KIB;
 
 /** Every node keeps the whole catalog in memory, and a query carries its index's definition. */
 export const MAX_INDEXES = 64;
+export const MAX_ALIASES_PER_INDEX = 64;
 export const MAX_CATALOG_BYTES = 128 * KIB;
 
 /** A document whose values for the fields of one index exceed this is counted as a failure instead. */

@@ -307,6 +307,11 @@ export const OPTION_SPECS = {
     redisName: 'notify-keyspace-events',
     help: 'Redis keyspace notifications to send, such as KEA. Unset: none.',
   },
+  searchDefaultDialect: {
+    ...parameter('search-default-dialect', 1, 2),
+    min: 1,
+    help: 'The syntax of a search query that has no DIALECT: 1 or 2.',
+  },
   slowlogThresholdUs: {
     ...parameter('slowlog-log-slower-than', 10_000),
     min: -1,

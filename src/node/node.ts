@@ -28,6 +28,7 @@ import { ShardRouter } from '../cluster/router/router.js';
 import { createRouting } from '../cluster/router/routing-table.js';
 import { createScriptLog } from '../cluster/router/script-log.js';
 import { ScriptRouter } from '../cluster/router/script-router.js';
+import { AlterFinisher } from '../cluster/search/alter-index.js';
 import { QueryCancellation } from '../cluster/search/cancellation.js';
 import { CatalogCache, clusterVersionOf } from '../cluster/search/catalog-cache.js';
 import { CatalogFollower } from '../cluster/search/catalog-follower.js';
@@ -318,7 +319,19 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     catalog,
     indexes: storage.state.indexes,
   });
+  const alterFinisher = new AlterFinisher({
+    ...cluster,
+    livePeers,
+    messenger,
+    routing,
+    router: scriptRouter,
+    catalog,
+    indexes: storage.state.indexes,
+    onCatalogChanged: catalogFollower.wakeAll,
+  });
   const router = new SearchRouter({
+    alterFinisher,
+    options: context.liveOptions.values,
     router: scriptRouter,
     routing,
     operations,
@@ -438,6 +451,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const announcer = pubsub.presence.start();
   const poller = startMetadataPoller(cluster);
   catalogFollower.start();
+  alterFinisher.start();
   const scrubber = startScrubber(context, raftStore, storage.state);
   const damageChecks = damageMonitor.start();
   const delayChecks = delayMonitor.start();
@@ -461,6 +475,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         delayChecks,
         poller,
         catalogFollower,
+        alterFinisher,
         flushMarks,
         local.diskSpace,
       ];

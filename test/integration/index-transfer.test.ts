@@ -219,7 +219,7 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
     await addOrders(redis);
     const attributes = [STATUS_TAG, attribute('total', 'total', 'NUMERIC')];
     indexes.set('orders', infoReply({ attributes })).set('brief', infoReply());
-    indexes.set('filtered', infoReply({ definition: ['filter', '@total>1'] }));
+    indexes.set('filtered', infoReply({ definition: ['filter', 'log(@total)>1'] }));
     await redis.call(CREATE, 'orders', 'SCHEMA');
     await importer.until(async () => (await names()) === 'brief,orders');
     indexes.delete('brief');

@@ -31,7 +31,8 @@ import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
-import { catalogDefinitions, isCatalog } from '../../kv/search/catalog.js';
+import { isCatalog } from '../../kv/search/catalog.js';
+import { catalogIndexes } from '../../kv/search/language/index-args.js';
 import { findValueType, valueType } from '../../kv/types/registry.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
 import type { Revision } from '../../shard/ids.js';
@@ -211,7 +212,7 @@ export class RestoreService {
     await Promise.all(scripts.map(({ owner, source }) => run('script|load', [source], owner)));
     const libraries = librarySources(keys.find(isFunctionStore)?.elements ?? []);
     await Promise.all(libraries.map((source) => run('function|load', [bulk('REPLACE'), source])));
-    for (const { name, args } of catalogDefinitions(keys.find(isCatalog)?.elements ?? []))
+    for (const { name, args } of catalogIndexes(keys.find(isCatalog)?.elements ?? []))
       await run(SET_INDEX, [fromByteKey(name), ...args]);
   }
 

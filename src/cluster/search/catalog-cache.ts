@@ -3,13 +3,12 @@
 import { SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { unwrapReply } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
-import type { ByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
 import { formatInteger } from '../../common/decimal.js';
 import { FETCH_CATALOG, type FetchedCatalog } from '../../kv/commands/search.js';
 import { commandRequest } from '../../kv/request.js';
-import { decodeDefinition } from '../../storage/store/index/definition.js';
-import type { IndexDefinition } from '../../storage/store/index/types.js';
+import { type CatalogEntry, decodeEntry } from '../../kv/search/catalog-entry.js';
+import type { IndexDefinition, IndexId } from '../../storage/store/index/types.js';
 import type { ClusterContext } from '../context.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { executeAsync, type Routed, type Router } from '../router/types.js';
@@ -18,14 +17,16 @@ import { executeAsync, type Routed, type Router } from '../router/types.js';
 export interface CatalogVersion {
   /** 0 if there are no indexes. */
   readonly revision: number;
-  /** In the order of their names. An index keeps its object from one version to the next. */
-  readonly indexes: ReadonlyMap<ByteKey, IndexDefinition>;
+  /** In the order of their names. */
+  readonly entries: readonly CatalogEntry[];
+  /** Those that the store must maintain. A definition keeps its object from one version to the next. */
+  readonly definitions: ReadonlyMap<IndexId, IndexDefinition>;
 }
 
-export const EMPTY_CATALOG: CatalogVersion = { revision: 0, indexes: new Map() };
+export const EMPTY_CATALOG: CatalogVersion = { revision: 0, entries: [], definitions: new Map() };
 
-export const isListed = ({ indexes }: CatalogVersion, { name, id }: IndexDefinition): boolean =>
-  indexes.get(name)?.id === id;
+export const isListed = ({ definitions }: CatalogVersion, { id }: IndexDefinition): boolean =>
+  definitions.has(id);
 
 interface ClusterVersion {
   /** This node's view, which may lag. */
@@ -93,11 +94,17 @@ export class CatalogCache {
     if (encoded === null) return known;
     // If replies overtake each other, this installs an older version. The next query corrects that.
     if (revision !== this.latest.revision) {
-      const definitions = encoded.map(decodeDefinition).map((each) => {
-        const old = this.latest.indexes.get(each.name);
-        return [each.name, old?.id === each.id ? old : each] as const;
-      });
-      this.latest = { revision, indexes: new Map(definitions) };
+      const definitions = new Map<IndexId, IndexDefinition>();
+      const listed = (decoded: IndexDefinition): IndexDefinition => {
+        definitions.set(decoded.id, this.latest.definitions.get(decoded.id) ?? decoded);
+        return definitions.get(decoded.id)!;
+      };
+      const entries = encoded.map(decodeEntry).map((entry) => ({
+        ...entry,
+        serving: entry.serving && listed(entry.serving),
+        definition: listed(entry.definition),
+      }));
+      this.latest = { revision, entries, definitions };
     }
     return this.latest;
   }

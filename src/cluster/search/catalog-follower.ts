@@ -98,7 +98,7 @@ export class CatalogFollower {
     const { indexes, routing } = this.#deps;
     // A restart or a snapshot can bring an index that has been dropped.
     const { definitions } = indexes;
-    if (definitions.size !== this.#applied.indexes.size) return true;
+    if (definitions.size !== this.#applied.definitions.size) return true;
     for (const each of definitions.values()) if (!isListed(this.#applied, each)) return true;
     if (routing.clusterVersion() < SEARCH_CLUSTER_VERSION) return false;
     const route = routing.route(CATALOG_KEY.bucket);
@@ -150,7 +150,7 @@ export class CatalogFollower {
     if (!this.#isRunning) return;
     this.#followVersion();
     for (const each of known) if (!isListed(version, each)) indexes.drop(each.id);
-    for (const each of version.indexes.values()) indexes.add(each);
+    for (const each of version.definitions.values()) indexes.add(each);
     this.#applied = version;
   }
 }

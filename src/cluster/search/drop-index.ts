@@ -23,6 +23,7 @@ import {
   MAX_GROUPED_REQUESTS,
   type Request,
 } from '../../kv/request.js';
+import type { CatalogEntry } from '../../kv/search/catalog-entry.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';
@@ -58,20 +59,25 @@ const dropRequest = (name: Uint8Array, id: number, ...options: Uint8Array[]): Co
  * 2. Another client creates `orders` again, and loads new documents.
  * 3. The first client's automatic retry deletes them.
  *
- * @param index - The index of that name in a catalog that was read during this request, if any.
+ * @param entry - The index with that name or alias in a catalog that was read during this request, if any.
  */
 export async function dropIndex(
   deps: DropDeps,
   routed: Routed,
   name: Uint8Array,
-  index: IndexDefinition | undefined,
+  entry: CatalogEntry | undefined,
   deletesDocuments: boolean,
 ): Promise<RoutedResponse> {
-  const work = dropRequest(name, index?.id ?? NO_INDEX, ...(deletesDocuments ? [CHECK] : []));
+  const ownName = entry ? fromByteKey(entry.definition.name) : name;
+  const work = dropRequest(
+    ownName,
+    entry?.originId ?? NO_INDEX,
+    ...(deletesDocuments ? [CHECK] : []),
+  );
   const found = await executeAsync(deps.router, { ...routed, work });
   if (found instanceof RkvError || isErrorReply(found)) return found;
-  if (deletesDocuments && index?.id === found)
-    await new DocumentDeletion(deps, routed, index).run();
+  if (deletesDocuments && entry?.originId === found)
+    await new DocumentDeletion(deps, routed, entry).run();
   return OK;
 }
 
@@ -82,15 +88,18 @@ export async function dropIndex(
  */
 class DocumentDeletion {
   readonly #deps: DropDeps;
-  readonly #index: IndexDefinition;
+  readonly #entry: CatalogEntry;
+  /** The definition that lists the documents. FT.ALTER can replace it. */
+  #index: IndexDefinition;
   readonly #timeoutMs: number;
   /** The client's request, with a deadline that counts from the last progress. */
   #routed: Routed;
   #deletedCount = 0;
 
-  constructor(deps: DropDeps, routed: Routed, index: IndexDefinition) {
+  constructor(deps: DropDeps, routed: Routed, entry: CatalogEntry) {
     this.#deps = deps;
-    this.#index = index;
+    this.#entry = entry;
+    this.#index = entry.serving ?? entry.definition;
     this.#timeoutMs = routed.deadline - deps.routing.clock.monotonic();
     this.#routed = { ...routed, requestId: null, read: LINEARIZABLE };
   }
@@ -100,11 +109,11 @@ class DocumentDeletion {
    *   `OUTCOME_UNKNOWN` for that and any other failure after the first deletion.
    */
   async run(): Promise<void> {
-    const { name, id } = this.#index;
+    const { definition, originId } = this.#entry;
     try {
       let bucket = 0;
       while (bucket < BUCKETS) bucket = await this.#deletePage(bucket);
-      const reply = await this.#write(dropRequest(fromByteKey(name), id));
+      const reply = await this.#write(dropRequest(fromByteKey(definition.name), originId));
       // Another client may have dropped the index meanwhile.
       if (!isErrorReply(reply) || reply.code !== 'NOT_FOUND') unwrapReply(reply);
     } catch (thrown) {
@@ -137,8 +146,11 @@ class DocumentDeletion {
       this.#routed,
     );
     // A replica learns of a drop late, and may meanwhile list the documents of the index's successor.
-    if (!isListed(await catalog.fetch(this.#routed), index)) throw DROPPED_MEANWHILE;
-    if (isRestart(page)) {
+    const version = await catalog.fetch(this.#routed);
+    const entry = version.entries.find(({ originId }) => originId === this.#entry.originId);
+    if (entry === undefined) throw DROPPED_MEANWHILE;
+    this.#index = entry.serving ?? entry.definition;
+    if (isRestart(page) || !isListed(version, index)) {
       await reader.pause(this.#routed);
       return first;
     }

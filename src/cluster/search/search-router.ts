@@ -8,7 +8,11 @@
  * @see docs/internals/indexes.md
  */
 
-import { BLOCK_INDEX_CLUSTER_VERSION, SEARCH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import {
+  BLOCK_INDEX_CLUSTER_VERSION,
+  INDEX_EDITS_CLUSTER_VERSION,
+  SEARCH_CLUSTER_VERSION,
+} from '../../api/cluster-versions.js';
 import { errorReply, OK, type Reply, setReply } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import type { IndexStats } from '../../api/search.js';
@@ -21,19 +25,30 @@ import { aclCommands } from '../../kv/access/command-accesses.js';
 import { arg } from '../../kv/commands/args.js';
 import {
   deletesDocuments,
+  EDIT_INDEX,
   indexAccesses,
-  indexName,
   NO_INDEX_TO_DROP,
+  needsIndexEdits,
 } from '../../kv/commands/search.js';
+import { CATALOG_EDITS, indexName } from '../../kv/commands/search-edits.js';
 import { CommandError } from '../../kv/handler/errors.js';
-import { type CommandRequest, commandsOf, isImportBatch, type Request } from '../../kv/request.js';
-import { schemaOf } from '../../kv/search/language/definition.js';
-import { parseSearch } from '../../kv/search/language/search-args.js';
+import {
+  type CommandRequest,
+  commandRequest,
+  commandsOf,
+  isImportBatch,
+  type Request,
+} from '../../kv/request.js';
+import { type CatalogEntry, findEntry } from '../../kv/search/catalog-entry.js';
+import { schemaOf, servingSchemaOf } from '../../kv/search/language/definition.js';
+import { NEEDS_ADDED_FIELD } from '../../kv/search/language/fields.js';
+import { parseSearch, withDialect } from '../../kv/search/language/search-args.js';
 import { infoReply } from '../../kv/search/query/replies.js';
-import type { Search } from '../../kv/search/types.js';
+import type { Schema, Search } from '../../kv/search/types.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';
+import type { AlterFinisher } from './alter-index.js';
 import type { CatalogVersion } from './catalog-cache.js';
 import { dropIndex } from './drop-index.js';
 import { IndexReader, type IndexReaderDeps, isRestart, type Restart } from './index-reader.js';
@@ -44,7 +59,10 @@ interface Deps extends IndexReaderDeps {
   readonly router: Router;
   readonly scheduler: StepRunner;
   readonly memory: MemoryBudget;
-  /** Called after this node has created or dropped an index. */
+  readonly alterFinisher: Pick<AlterFinisher, 'waitFor'>;
+  /** Updated in place. */
+  readonly options: { readonly searchDefaultDialect: number };
+  /** Called after this node has changed the catalog. */
   readonly onCatalogChanged: () => void;
 }
 
@@ -101,6 +119,22 @@ function authorize(
   return authority.check(accesses);
 }
 
+/**
+ * Parses a query for the definition that must answer it. While FT.ALTER fills a new one, that is the
+ * serving one, unless the query names an added field.
+ */
+function withDefinition<T>(
+  { definition, serving }: CatalogEntry,
+  parse: (index: IndexDefinition, schema: Schema) => T,
+): T {
+  try {
+    if (serving !== null) return parse(serving, servingSchemaOf(serving, definition));
+  } catch (thrown) {
+    if (thrown !== NEEDS_ADDED_FIELD) throw thrown;
+  }
+  return parse(definition, schemaOf(definition));
+}
+
 const sumStats = (parts: readonly IndexStats[]): IndexStats =>
   parts.reduce((a, b) => ({
     documents: a.documents + b.documents,
@@ -149,19 +183,25 @@ export class SearchRouter implements Router {
       case 'ft.dropindex':
         return this.#drop(routed, work);
       default:
-        return this.#forward(routed);
+        return CATALOG_EDITS.has(work.name) ? this.#edit(routed, work) : this.#forward(routed);
     }
   }
 
   /**
-   * Throws `CONFLICT` if the cluster version is too low for indexes. The shard's leader cannot make this
+   * Throws `CONFLICT` if the cluster version is too low for the request. The shard's leader cannot make this
    * check. If it runs 1.0.0, it does not know the commands. If it runs a later release, it may not have
    * heard yet that the cluster version has risen.
    */
   async #requireClusterVersion(routed: Routed): Promise<void> {
-    const version = await this.#deps.catalog.fetchClusterVersion(routed);
-    if (version >= SEARCH_CLUSTER_VERSION) return;
-    const message = needsClusterVersion('an index', SEARCH_CLUSTER_VERSION, version);
+    const { catalog } = this.#deps;
+    if (catalog.knownClusterVersion >= INDEX_EDITS_CLUSTER_VERSION) return;
+    const [feature, needed] = [...commandsOf(routed.work)].some(needsIndexEdits)
+      ? ['FT.ALTER, an alias or a FILTER', INDEX_EDITS_CLUSTER_VERSION]
+      : ['an index', SEARCH_CLUSTER_VERSION];
+    if (catalog.knownClusterVersion >= needed) return;
+    const version = await catalog.fetchClusterVersion(routed);
+    if (version >= needed) return;
+    const message = needsClusterVersion(feature, needed, version);
     throw new CommandError(`ERR ${message}`, 'CONFLICT');
   }
 
@@ -177,17 +217,40 @@ export class SearchRouter implements Router {
 
   /** Sends a request whose commands have handlers to the catalog's shard. */
   async #forward(routed: Routed): Promise<RoutedResponse> {
-    const { router, catalog, onCatalogChanged } = this.#deps;
-    if (!catalog.isKnownToBeEnabled) await this.#requireClusterVersion(routed);
+    const { router, onCatalogChanged } = this.#deps;
+    await this.#requireClusterVersion(routed);
     const response = await executeAsync(router, routed);
     if (response === OK) onCatalogChanged();
     return response;
   }
 
+  /**
+   * Runs FT.ALTER or a command on aliases. By the time that it arrives, a name may stand for another
+   * index than the one that was authorized here. So it takes along the indexes that the user may change.
+   */
+  async #edit(routed: Routed, command: CommandRequest): Promise<RoutedResponse> {
+    const { name, args, database } = command;
+    const { entries } = await this.#deps.catalog.fetch(routed);
+    const denialOf = (entry: CatalogEntry) => authorize(routed, command, entry.definition, 'write');
+    for (let position = 0; position < CATALOG_EDITS.get(name)!.names; position++) {
+      const entry = findEntry(entries, indexName(args, position));
+      const denial = entry && denialOf(entry);
+      if (denial?.code === 'NOT_ALLOWED') routed.onAudit?.(name, true, 0);
+      if (denial) return denial;
+    }
+    const allowed = entries.filter((entry) => !denialOf(entry)).map(({ originId }) => originId);
+    const guarded = [fromByteKey(allowed.join()), fromByteKey(name), ...args];
+    const work = commandRequest({ name: EDIT_INDEX, database, args: guarded });
+    const response = await this.#forward({ ...routed, work });
+    if (response === OK && name === 'ft.alter')
+      await this.#deps.alterFinisher.waitFor(indexName(args), routed.deadline);
+    return response;
+  }
+
   async #list(routed: Routed, command: CommandRequest): Promise<RoutedResponse> {
-    const { indexes } = await this.#deps.catalog.fetch(routed);
+    const { entries } = await this.#deps.catalog.fetch(routed);
     const names: Reply[] = [];
-    for (const index of indexes.values()) {
+    for (const { definition: index } of entries) {
       const denial = authorize(routed, command, index, 'read');
       if (denial === null) names.push(fromByteKey(index.name));
       else if (denial.code !== 'NOT_ALLOWED') return denial;
@@ -205,15 +268,16 @@ export class SearchRouter implements Router {
       catalog.isKnownToBeEnabled ||
       (await catalog.fetchClusterVersion(routed)) >= SEARCH_CLUSTER_VERSION;
     if (!isEnabled) return NO_INDEX_TO_DROP.reply;
-    const index = (await catalog.fetch(routed)).indexes.get(indexName(args));
-    const denial = index && authorize(routed, command, index, withDocuments ? 'delete' : 'write');
+    const entry = findEntry((await catalog.fetch(routed)).entries, indexName(args));
+    const denial =
+      entry && authorize(routed, command, entry.definition, withDocuments ? 'delete' : 'write');
     if (denial) {
       if (denial.code === 'NOT_ALLOWED') routed.onAudit?.(name, true, 0);
       return denial;
     }
-    if (index !== undefined && withDocuments) await this.#requireBuiltIndexes(routed);
+    if (entry !== undefined && withDocuments) await this.#requireBuiltIndexes(routed);
     const deps = { ...this.#deps, reader: this.#reader };
-    const response = await dropIndex(deps, routed, arg(args, 0), index, withDocuments);
+    const response = await dropIndex(deps, routed, arg(args, 0), entry, withDocuments);
     if (response === OK) onCatalogChanged();
     return response;
   }
@@ -253,19 +317,23 @@ export class SearchRouter implements Router {
   #prepare(
     routed: Routed,
     command: CommandRequest,
-    { indexes, revision }: CatalogVersion,
+    { entries, revision: catalogRevision }: CatalogVersion,
   ): Query | RoutedResponse {
     const name = indexName(command.args);
-    const index = indexes.get(name);
-    if (index === undefined) return unknownIndex(command.name, name);
-    const denial = authorize(routed, command, index, 'read');
+    const entry = findEntry(entries, name);
+    if (entry === undefined) return unknownIndex(command.name, name);
+    const denial = authorize(routed, command, entry.definition, 'read');
     if (denial !== null) return denial;
-    const target = { index, catalogRevision: revision };
-    if (command.name === 'ft.info') return (settings) => this.#info(settings, target);
+    if (command.name === 'ft.info')
+      return (settings) => this.#info(settings, entry, catalogRevision);
     const args = command.args.slice(1);
+    const dialect = this.#deps.options.searchDefaultDialect === 2 ? 2 : 1;
     try {
-      const search = parseSearch(schemaOf(index), args);
-      return (settings) => this.#search(settings, target, search, args);
+      return withDefinition(entry, (index, schema): Query => {
+        const target = { index, catalogRevision };
+        const search = parseSearch(schema, args, dialect);
+        return (settings) => this.#search(settings, target, search, withDialect(args, dialect));
+      });
     } catch (thrown) {
       if (thrown instanceof CommandError) return thrown.reply;
       throw thrown;
@@ -291,7 +359,11 @@ export class SearchRouter implements Router {
     }
   }
 
-  async #info(routed: Routed, { index, catalogRevision }: Target): ReturnType<Query> {
+  async #info(
+    routed: Routed,
+    { definition: index, serving }: CatalogEntry,
+    catalogRevision: number,
+  ): ReturnType<Query> {
     const { user } = routed;
     const parts = await this.#reader.readAll(
       (buckets) => ({ kind: 'index-info', index, catalogRevision, user, buckets }),
@@ -299,6 +371,9 @@ export class SearchRouter implements Router {
     );
     if (isRestart(parts)) return parts;
     const lastFailure = parts.find((part) => part.lastFailure !== null)?.lastFailure ?? null;
-    return infoReply(index, sumStats(parts), lastFailure);
+    const stats = sumStats(parts);
+    // A client that waits for `indexing` to be 0 expects that its next query has the added fields.
+    const readyBuckets = Math.min(stats.readyBuckets, stats.buckets - (serving === null ? 0 : 1));
+    return infoReply(index, { ...stats, readyBuckets }, lastFailure);
   }
 }

@@ -5,37 +5,32 @@
  */
 
 import { OK } from '../../api/reply.js';
-import { requestBytes } from '../../api/request.js';
-import { MAX_CATALOG_BYTES } from '../../api/search.js';
-import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
-import type { IndexDefinition } from '../../storage/store/index/types.js';
+import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { type Access, SCAN_ALL, scanPrefix } from '../access/access.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
-import type { Txn } from '../handler/txn.js';
-import { CATALOG_TOO_LARGE, Catalog } from '../search/catalog.js';
-import { createDefinition } from '../search/language/definition.js';
-import { parseSchema } from '../search/language/schema.js';
+import { Catalog } from '../search/catalog.js';
+import { newEntry } from '../search/catalog-entry.js';
+import { splitAliases } from '../search/language/index-args.js';
+import { parseSchema, usesIndexEdits } from '../search/language/schema.js';
 import { arg, integerArg, optionToken } from './args.js';
+import { argsAfterName, CATALOG_EDITS, indexName, newDefinition } from './search-edits.js';
 import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 
 export const FETCH_CATALOG = 'rkv.indexes';
-/** The definitions are encoded. They are null if the catalog still has the given revision. */
-export type FetchedCatalog = readonly [revision: number, definitions: readonly Uint8Array[] | null];
+/** The entries are encoded. They are null if the catalog still has the given revision. */
+export type FetchedCatalog = readonly [revision: number, entries: readonly Uint8Array[] | null];
 
 export const DROP_INDEX = 'rkv.dropindex';
 /** Unlike FT.CREATE and FT.DROPINDEX, it is idempotent, so restores and imports can repeat it. */
 export const SET_INDEX = 'rkv.setindex';
+export const EDIT_INDEX = 'rkv.editindex';
+export const FINISH_ALTER = 'rkv.finishalter';
 
 // These texts have no prefix in Redis, and clients compare them. FT.INFO and FT.SEARCH have their own.
 const INDEX_EXISTS = new CommandError('Index already exists', 'BUSY_KEY');
 export const NO_INDEX_TO_DROP = new CommandError('Unknown Index name', 'NOT_FOUND');
+const NAME_IS_ALIAS = new CommandError('ERR another index has an alias of that name', 'CONFLICT');
 const WRONG_DATABASE = new CommandError('Cannot create index on db != 0', 'USAGE');
-
-const PARSE_STEPS_PER_BYTE = 4;
-
-/** Returns the name in `args[0]`, shortened if it is too long for any index to have it. */
-export const indexName = (args: Args): ByteKey =>
-  toByteKey(arg(args, 0).subarray(0, MAX_CATALOG_BYTES));
 
 /**
  * What a command needs of the keys that an index covers. Filtering the results instead would leak data
@@ -60,17 +55,16 @@ export function deletesDocuments(args: Args): boolean {
   throw new CommandError('Unknown argument: the only option of FT.DROPINDEX is DD');
 }
 
-/** Returns the arguments of FT.CREATE after the name, unless there are too many to parse at once. */
-function schemaArgs(args: Args): Args {
-  if (requestBytes({ args }) > MAX_CATALOG_BYTES) throw CATALOG_TOO_LARGE;
-  return args.slice(1);
-}
-
-/** @param args - Those of FT.CREATE. */
-function newDefinition(txn: Txn, args: Args): IndexDefinition {
-  const schema = schemaArgs(args);
-  txn.charge(requestBytes({ args }) * PARSE_STEPS_PER_BYTE);
-  return createDefinition(indexName(args), schema, `${txn.now} ${txn.random.below(2 ** 32)}`);
+/**
+ * True if a command needs `INDEX_EDITS_CLUSTER_VERSION`.
+ *
+ * @throws {CommandError} If it has a malformed schema.
+ */
+export function needsIndexEdits({ name, args }: { name: string; args: Args }): boolean {
+  if (name !== 'ft.create' && name !== SET_INDEX)
+    return CATALOG_EDITS.has(name) || name === EDIT_INDEX || name === FINISH_ALTER;
+  const { aliases, schemaArgs } = splitAliases(argsAfterName(args));
+  return aliases.length > 0 || (schemaArgs.length > 0 && usesIndexEdits(schemaArgs));
 }
 
 const areEqual = (a: Args, b: Args): boolean =>
@@ -79,6 +73,17 @@ const areEqual = (a: Args, b: Args): boolean =>
 const SEARCH = { group: 'search', usesCatalog: true, accesses: () => [] } as const;
 const READ = { ...SEARCH, flags: ['readonly', 'noscript', 'no_multi'] } as const;
 const OUTSIDE_MULTI = 'Not allowed in MULTI or a script.';
+
+const edit = (name: string) =>
+  ({
+    ...SEARCH,
+    name,
+    flags: ['write', 'denyoom', 'noscript', 'no_multi'],
+    since: '8.0.0',
+    complexity: 'O(N) with N indexes',
+    differs: OUTSIDE_MULTI,
+    handler: (txn, args) => CATALOG_EDITS.get(name)!.apply(new Catalog(txn), args, txn),
+  }) satisfies Partial<CommandSpec>;
 
 export const SEARCH_COMMANDS: readonly CommandSpec[] = [
   {
@@ -92,15 +97,42 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
     summary: 'Creates an index of the hashes or JSON documents with certain key prefixes.',
     usage: 'index [ON HASH | JSON] [PREFIX count prefix ...] [option ...] SCHEMA field ...',
     differs: `Options that rkv lacks are refused by name. ${OUTSIDE_MULTI}`,
-    accesses: (args) => indexAccesses(parseSchema(schemaArgs(args)).prefixes, 'write'),
+    accesses: (args) => indexAccesses(parseSchema(argsAfterName(args)).prefixes, 'write'),
     handler(txn, args) {
       if (txn.database !== 0) throw WRONG_DATABASE;
       const name = indexName(args);
       const catalog = new Catalog(txn);
-      if (catalog.has(name)) throw INDEX_EXISTS;
-      catalog.add(newDefinition(txn, args));
+      if (catalog.find(name)) throw INDEX_EXISTS;
+      catalog.put(newEntry(newDefinition(txn, name, argsAfterName(args))));
       return OK;
     },
+  },
+  {
+    ...edit('ft.alter'),
+    arity: -4,
+    complexity: 'O(N) with N fields. The index is filled again in the background.',
+    summary: 'Adds fields to an index.',
+    usage: 'index SCHEMA ADD field ...',
+    differs: `The old schema answers queries until the new one has been filled. ${OUTSIDE_MULTI}`,
+  },
+  {
+    ...edit('ft.aliasadd'),
+    arity: 3,
+    summary: 'Gives an index another name.',
+    usage: 'alias index',
+  },
+  {
+    ...edit('ft.aliasupdate'),
+    arity: 3,
+    summary: 'Adds an alias, or moves it to another index.',
+    usage: 'alias index',
+  },
+  {
+    ...edit('ft.aliasdel'),
+    arity: 2,
+    flags: ['write', 'noscript', 'no_multi'],
+    summary: 'Removes an alias.',
+    usage: 'alias',
   },
   {
     ...SEARCH,
@@ -116,8 +148,11 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       if (deletesDocuments(args))
         throw new CommandError('ERR DD is not allowed in a transaction', 'NOT_ALLOWED');
-      if (new Catalog(txn).delete(indexName(args))) return OK;
-      throw NO_INDEX_TO_DROP;
+      const catalog = new Catalog(txn);
+      const entry = catalog.find(indexName(args));
+      if (entry === undefined) throw NO_INDEX_TO_DROP;
+      catalog.delete(entry.definition.name);
+      return OK;
     },
   },
   {
@@ -174,7 +209,8 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
     since: '1.1.0',
     usesCatalog: true,
     complexity: 'O(1)',
-    summary: 'Removes an index if it has this ID, or with CHECK only compares it. Returns the ID.',
+    summary:
+      'Removes an index if it was created with this ID, or with CHECK only compares it. Returns the ID.',
     usage: 'index id [CHECK]',
     accesses: () => [{ kind: 'write-all' }, SCAN_ALL],
     handler(txn, args) {
@@ -182,7 +218,7 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
       if (args.length > 2 && !isCheck) throw SYNTAX_ERROR;
       const [name, id] = [indexName(args), integerArg(args, 1)];
       const catalog = new Catalog(txn);
-      if (catalog.get(name)?.id !== id) throw NO_INDEX_TO_DROP;
+      if (catalog.get(name)?.originId !== id) throw NO_INDEX_TO_DROP;
       if (!isCheck) catalog.delete(name);
       return id;
     },
@@ -197,15 +233,62 @@ export const SEARCH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N fields',
     summary:
       'Creates an index, replacing one of the same name unless it is identical. Without a definition, removes it.',
-    usage: 'index [argument of FT.CREATE ...]',
+    usage: 'index [[ALIASES count alias ...] argument of FT.CREATE ...]',
     // The admin right alone allows a full restore.
     accesses: () => [],
     handler(txn, args) {
-      const [name, schema] = [indexName(args), schemaArgs(args)];
+      const name = indexName(args);
       const catalog = new Catalog(txn);
-      if (areEqual(catalog.get(name)?.args ?? [], schema)) return OK;
-      catalog.delete(name);
-      if (schema.length > 0) catalog.add(newDefinition(txn, args));
+      if (args.length === 1) {
+        catalog.delete(name);
+        return OK;
+      }
+      const { aliases, schemaArgs } = splitAliases(argsAfterName(args));
+      const old = catalog.find(name);
+      if (old && old.definition.name !== name) throw NAME_IS_ALIAS;
+      if (!old || !areEqual(old.definition.args, schemaArgs)) {
+        const entry = newEntry(newDefinition(txn, name, schemaArgs));
+        catalog.put({ ...entry, aliases: old?.aliases ?? [] });
+      }
+      for (const alias of new Set(aliases)) catalog.setAlias(alias, name);
+      return OK;
+    },
+  },
+  {
+    name: EDIT_INDEX,
+    arity: -4,
+    ...rkvCommand('write', 'denyoom', 'noscript', 'no_multi'),
+    since: '1.1.0',
+    usesCatalog: true,
+    allowsFullDisk: (args) => optionToken(args[1]) === 'FT.ALIASDEL',
+    complexity: 'O(N) with N indexes',
+    summary:
+      'Runs FT.ALTER or a command on aliases, unless it would change an index that was not created with one of these IDs.',
+    usage: 'id[,id ...] command argument ...',
+    accesses: () => [{ kind: 'write-all' }, SCAN_ALL],
+    handler(txn, args) {
+      const change = CATALOG_EDITS.get(optionToken(args[1]).toLowerCase());
+      if (change === undefined || args.length < 2 + change.names) throw SYNTAX_ERROR;
+      const allowed = new Set(indexName(args).split(',').map(Number));
+      return change.apply(new Catalog(txn, allowed), args.slice(2), txn);
+    },
+  },
+  {
+    name: FINISH_ALTER,
+    arity: 3,
+    ...rkvCommand('write', 'noscript', 'no_multi'),
+    since: '1.1.0',
+    usesCatalog: true,
+    complexity: 'O(1)',
+    summary:
+      "Removes the definition that serves after FT.ALTER, if the index's new one has this ID.",
+    usage: 'index id',
+    accesses: () => [{ kind: 'write-all' }, SCAN_ALL],
+    handler(txn, args) {
+      const catalog = new Catalog(txn);
+      const entry = catalog.get(indexName(args));
+      if (entry?.serving && entry.definition.id === integerArg(args, 1))
+        catalog.put({ ...entry, serving: null });
       return OK;
     },
   },

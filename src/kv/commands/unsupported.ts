@@ -92,7 +92,7 @@ export const UNSUPPORTED_MODULES: ReadonlyMap<string, string> = new Map([
 export function unsupportedCommandText(name: string): string | null {
   // Some clients take "unknown command" to mean that there is no search at all.
   if (name.toLowerCase().startsWith('ft.'))
-    return `'${name}' is unsupported in rkv, whose search commands are FT.CREATE, FT.SEARCH, FT.INFO, FT._LIST and FT.DROPINDEX`;
+    return `'${name}' is unsupported in rkv, whose search commands are FT.CREATE, FT.ALTER, FT.DROPINDEX, FT.SEARCH, FT.AGGREGATE, FT.CURSOR, FT.TAGVALS, FT.INFO, FT._LIST, FT.CONFIG and those for aliases`;
   const feature = UNSUPPORTED_MODULES.get(name.slice(0, name.indexOf('.') + 1).toLowerCase());
   const reason = feature ? `${feature} are unsupported in rkv` : unsupportedReason(name);
   return reason && `unknown command '${name}': ${reason}`;

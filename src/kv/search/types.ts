@@ -62,6 +62,18 @@ export interface VectorField extends FieldBase {
 
 export type Field = TagField | TextField | NumericField | GeoField | VectorField;
 
+/** The FILTER of FT.CREATE. */
+export interface IndexFilter {
+  readonly text: ByteKey;
+  /** What each `@name` in the text stands for. */
+  readonly inputs: readonly {
+    readonly name: ByteKey;
+    /** A hash field or a JSON path, or null for the key. */
+    readonly identifier: ByteKey | null;
+    readonly isNumeric: boolean;
+  }[];
+}
+
 /** The parsed arguments of FT.CREATE. */
 export interface Schema {
   readonly on: 'HASH' | 'JSON';
@@ -73,6 +85,9 @@ export interface Schema {
   readonly defaultScore: number;
   /** Not empty, and at most 255. */
   readonly fields: readonly Field[];
+  readonly filter: IndexFilter | null;
+  /** The fields of a later definition that is still being filled. See `servingSchemaOf`. */
+  readonly addedFields?: readonly Field[];
 }
 
 /** A word or a tag in a query, without escapes, and in the normal form of the stored ones. */

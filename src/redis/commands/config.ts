@@ -1,7 +1,7 @@
-/** CONFIG and its subcommands. */
+/** CONFIG, FT.CONFIG and their subcommands. */
 
 import { glob } from '../../api/glob.js';
-import { mapReply, OK, type Reply, toPairs } from '../../api/reply.js';
+import { mapReply, OK, type Reply, replyByProtocol, toPairs } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { SYNTAX_ERROR } from '../../kv/handler/errors.js';
@@ -75,6 +75,40 @@ export const CONFIG = container({
       summary: 'Always fails: rkv has no Redis configuration file.',
       differs: 'Always fails. `CONFIG SET` is already durable.',
       handle: () => failure('ERR The server is running without a config file'),
+    },
+  },
+});
+
+const DEFAULT_DIALECT = 'DEFAULT_DIALECT';
+const DIALECT_SETTING = 'search-default-dialect';
+
+/** RediSearch's own command for its settings, which Redis 8 also has in CONFIG. */
+export const SEARCH_CONFIG = container({
+  name: 'ft.config',
+  group: 'search',
+  since: '8.0.0',
+  summary: 'A container for the settings of search.',
+  defaults: { flags: ['admin', 'noscript'], differs: `The only option is ${DEFAULT_DIALECT}.` },
+  table: {
+    'get <option>': {
+      summary: 'Returns an option, or all for `*`.',
+      handle({ args, context }) {
+        const isAsked = ['*', DEFAULT_DIALECT].includes(optionToken(args[0]));
+        const pairs = context.settings
+          .find((name) => isAsked && name === DIALECT_SETTING)
+          .map(([, value]) => [DEFAULT_DIALECT, text(value)]);
+        return replyByProtocol(pairs, mapReply(pairs.flat()));
+      },
+    },
+    'set <option> <value>': {
+      summary: 'Changes an option on all nodes.',
+      isBarrier: true,
+      async handle({ args, client, context }) {
+        if (optionToken(args[0]) !== DEFAULT_DIALECT) return failure('Invalid option');
+        const change = [DIALECT_SETTING, toByteKey(arg(args, 1))] as const;
+        const errorMessage = await context.settings.set(client.caller.user, [change]);
+        return errorMessage === null ? OK : failure(errorMessage);
+      },
     },
   },
 });

@@ -11,7 +11,7 @@ import { ACL } from './acl.js';
 import { CLIENT } from './client.js';
 import { CLUSTER, READ_MODE_SPECS } from './cluster.js';
 import { COMMAND } from './command.js';
-import { CONFIG } from './config.js';
+import { CONFIG, SEARCH_CONFIG } from './config.js';
 import { CONNECTION_SPECS } from './connection.js';
 import { withDataCommands } from './data.js';
 import { DEBUG_SPEC } from './debug.js';
@@ -33,6 +33,7 @@ export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
   ...READ_MODE_SPECS,
   ...INFO_SPECS,
   CONFIG,
+  SEARCH_CONFIG,
   ...REJECTED_SPECS,
   MODULE,
   ...SERVER_SPECS,
@@ -80,7 +81,7 @@ export function checkCommandRule(rule: string): string | null {
 /** The rules that name what a cluster version has added, newest first. */
 const GATED_RULES: readonly (readonly [pattern: RegExp, version: number, subject: string])[] = [
   [
-    /^.(increx|xnack|ft\.(aggregate|alias\w+|alter|cursor|tagvals))(\||$)/,
+    /^.(increx|xnack|ft\.(aggregate|alias\w+|alter|config|cursor|tagvals))(\||$)/,
     NEWER_COMMANDS_CLUSTER_VERSION,
     'a rule for this command',
   ],

@@ -5,7 +5,8 @@ import type { RkvError } from '../../common/errors.js';
 import { run } from '../../kv/access/access.js';
 import { FETCH_FUNCTIONS } from '../../kv/commands/functions.js';
 import { FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
-import { DROP_INDEX, SET_INDEX } from '../../kv/commands/search.js';
+import { DROP_INDEX, EDIT_INDEX, FINISH_ALTER, SET_INDEX } from '../../kv/commands/search.js';
+import { CATALOG_EDITS } from '../../kv/commands/search-edits.js';
 import { type CommandRequest, commandsOf, type Request } from '../../kv/request.js';
 import { METHODS } from '../../rpc/codec/generated/admin-schema.js';
 import type { Caller } from './caller.js';
@@ -123,7 +124,10 @@ export const ADMIN_COMMANDS: ReadonlySet<string> = new Set([
   'script|flush',
   // Not FT.CREATE, which some clients repeat before every write.
   'ft.dropindex',
+  ...CATALOG_EDITS.keys(),
   DROP_INDEX,
+  EDIT_INDEX,
+  FINISH_ALTER,
   SET_INDEX,
   FETCH_SCRIPTS,
   FETCH_FUNCTIONS,

@@ -21,7 +21,8 @@ import {
   isFunctionStore,
   storedLibraries,
 } from '../../kv/scripting/function-store.js';
-import { catalogDefinitions, isCatalog } from '../../kv/search/catalog.js';
+import { isCatalog } from '../../kv/search/catalog.js';
+import { catalogIndexes } from '../../kv/search/language/index-args.js';
 import {
   type BackupChunk,
   decodeChunkHeader,
@@ -171,7 +172,7 @@ async function* withHiddenKeysLast(
   const store = deferred.flatMap(({ keys }) => keys.find(isFunctionStore)?.elements ?? []);
   const wanted = await libraries?.resolveConflicts(storedLibraries(store));
   const catalog = deferred.flatMap(({ keys }) => keys.find(isCatalog)?.elements ?? []);
-  await indexes?.restore(catalogDefinitions(catalog));
+  await indexes?.restore(catalogIndexes(catalog));
   for (const chunk of deferred) {
     const keys = chunk.keys.map((key) => {
       if (indexes && isCatalog(key)) return { ...key, elements: [] };

@@ -13,12 +13,13 @@ import {
   type StoredLibrary,
   storedLibraries,
 } from '../../kv/scripting/function-store.js';
-import { catalogDefinitions, isCatalog } from '../../kv/search/catalog.js';
+import { isCatalog } from '../../kv/search/catalog.js';
+import { catalogIndexes } from '../../kv/search/language/index-args.js';
 import { type BackupKey, decodeChunk, parseChunk } from '../../rpc/codec/backup-chunk.js';
-import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { isStagingKey } from '../migrate/key-writer.js';
 import type { Totals } from '../migrate/records.js';
 import type { SeekableFile } from '../migrate/seekable-file.js';
+import type { IndexArgs } from '../migrate/source-indexes.js';
 import { hasRestoreCheckpoint, readChunks } from './backup.js';
 
 export interface KeySelection {
@@ -51,7 +52,7 @@ export class IndexedBackup {
   readonly manifest: BackupManifest;
   readonly selection: KeySelection;
   libraries: readonly StoredLibrary[] = [];
-  readonly searchIndexes: IndexDefinition[] = [];
+  readonly searchIndexes: IndexArgs[] = [];
   /** The number of selected keys. */
   keyCount = 0;
   /** Whether the backup was taken during an online restore. */
@@ -87,7 +88,7 @@ export class IndexedBackup {
     for await (const { chunk, ...position } of readChunks(reader, backup.manifest, report)) {
       const { keys } = parseChunk(chunk);
       functionStore.push(...(keys.find(isFunctionStore)?.elements ?? []));
-      backup.searchIndexes.push(...catalogDefinitions(keys.find(isCatalog)?.elements ?? []));
+      backup.searchIndexes.push(...catalogIndexes(keys.find(isCatalog)?.elements ?? []));
       backup.isIncomplete ||= hasRestoreCheckpoint(chunk);
       backup.#index(position, keys);
     }

@@ -2,6 +2,7 @@
 import { unwrapReply } from '../../api/reply.js';
 import type { Client } from '../../client/client.js';
 import { retry } from '../../cluster/backup/backup-stream.js';
+import { splitAliases, withAliases } from '../../kv/search/language/index-args.js';
 import { isSameIndex, readIndexes, refusalOf, setIndex } from '../migrate/indexes.js';
 import { displayName, type IndexArgs } from '../migrate/source-indexes.js';
 import { ifAllowed } from '../migrate/target.js';
@@ -25,6 +26,14 @@ interface Options {
   readonly timeoutMs: number;
 }
 
+/** Leaves out the aliases that the cluster uses, which may have moved on to a newer index. */
+function withoutAliasesOf(existing: readonly IndexArgs[], index: IndexArgs): IndexArgs {
+  const used = existing.flatMap(({ name, args }) => [name, ...splitAliases(args).aliases]);
+  const { aliases, schemaArgs } = splitAliases(index.args);
+  const free = aliases.filter((alias) => !used.includes(alias));
+  return { name: index.name, args: withAliases(free, schemaArgs) };
+}
+
 export class IndexRestore {
   readonly report: IndexReport = { added: [], replaced: [], skipped: [], failed: [] };
   readonly #client: Pick<Client, 'execute'>;
@@ -43,7 +52,8 @@ export class IndexRestore {
     const listing = retry(this.#options.timeoutMs, () => readIndexes(this.#client));
     // A full restore needs no right to read. Only `keep` depends on what the cluster has.
     const existing = (await (this.#policy === 'keep' ? listing : ifAllowed(listing))) ?? [];
-    for (const index of indexes) {
+    for (const saved of indexes) {
+      const index = this.#policy === 'keep' ? withoutAliasesOf(existing, saved) : saved;
       const other = existing.find(({ name }) => name === index.name);
       if (other !== undefined && isSameIndex(index, other)) continue;
       const name = displayName(index);

@@ -31,6 +31,7 @@ const DEPENDS_ON: Readonly<Record<SettingName, 'applications' | 'machines'>> = {
   requestTimeoutMs: 'applications',
   scriptTimeoutMs: 'applications',
   scrubBytesPerSecond: 'machines',
+  searchDefaultDialect: 'applications',
   slowlogMaxLength: 'applications',
   slowlogThresholdUs: 'applications',
   snapshotBytesPerSecond: 'machines',

@@ -17,7 +17,8 @@ import { clampTime } from '../../kv/commands/expiry.js';
 import { encodeString, RdbReader } from '../../kv/encodings/rdb-strings.js';
 import { type Element, JSON_DOCUMENT, STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
-import { catalogDefinitions, isCatalog } from '../../kv/search/catalog.js';
+import { isCatalog } from '../../kv/search/catalog.js';
+import { catalogIndexes } from '../../kv/search/language/index-args.js';
 import {
   type BackupChunk,
   type BackupKey,
@@ -239,7 +240,7 @@ export async function* readClusterSnapshot(
   for await (const key of wholeKeys(readChunks(client, backup, options), isSelected)) {
     const expiresAt = key.expiresAt === null ? null : toUnix(key.expiresAt);
     if (isFunctionStore(key)) definitions.libraries.push(...librarySources([...key.elements()]));
-    else if (isCatalog(key)) definitions.indexes.push(...catalogDefinitions([...key.elements()]));
+    else if (isCatalog(key)) definitions.indexes.push(...catalogIndexes([...key.elements()]));
     else if (key.key === RESTORE_PROGRESS_KEY) options.onIncomplete();
     else if (expiresAt === null || expiresAt > createdAt) {
       const header = {

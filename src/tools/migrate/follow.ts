@@ -918,7 +918,7 @@ export class Follower {
     const run = (command: Command) => session.commit({ indexes: STALE_INDEXES }, [command]);
     const existing = await session.retry(() => readIndexes(this.#client));
     for (const index of source.isListed ? existing : [])
-      if (!source.definitions.some((other) => isSameIndex(index, other)))
+      if (!source.definitions.some((other) => isSameIndex(other, index)))
         await run(setIndex({ name: index.name, args: [] }));
     const { omitted } = await copyIndexes(source, existing, run);
     for (const omission of omitted)

@@ -8,8 +8,8 @@ import { fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { FETCH_CATALOG, type FetchedCatalog, SET_INDEX } from '../../kv/commands/search.js';
 import { CommandError } from '../../kv/handler/errors.js';
+import { indexArgsOf, splitAliases } from '../../kv/search/language/index-args.js';
 import { parseSchema } from '../../kv/search/language/schema.js';
-import { decodeDefinition } from '../../storage/store/index/definition.js';
 import {
   displayName,
   type IndexArgs,
@@ -22,7 +22,7 @@ import { ifAllowed } from './target.js';
 export async function readIndexes(client: Pick<Client, 'execute'>): Promise<IndexArgs[]> {
   try {
     const reply = await client.execute({ name: FETCH_CATALOG, database: 0, args: [bulk('0')] });
-    return unwrapReply<FetchedCatalog>(reply)[1]?.map(decodeDefinition) ?? [];
+    return unwrapReply<FetchedCatalog>(reply)[1]?.map(indexArgsOf) ?? [];
   } catch (error) {
     // The node runs 1.0.0, or the cluster is still at that version.
     if (error instanceof RkvError && ['UNKNOWN_COMMAND', 'CONFLICT'].includes(error.code))
@@ -38,10 +38,18 @@ export const setIndex = ({ name, args }: IndexArgs): Command => ({
   args: [fromByteKey(name), ...args],
 });
 
-/** Ignores differences in spelling, such as the case of keywords and explicit defaults. */
-export function isSameIndex(a: IndexArgs, b: IndexArgs): boolean {
+/**
+ * Ignores differences in spelling, such as the case of keywords and explicit defaults. `existing` may
+ * have more aliases.
+ */
+export function isSameIndex(wanted: IndexArgs, existing: IndexArgs): boolean {
+  if (wanted.name !== existing.name) return false;
   try {
-    return a.name === b.name && isDeepStrictEqual(parseSchema(a.args), parseSchema(b.args));
+    const [a, b] = [splitAliases(wanted.args), splitAliases(existing.args)];
+    return (
+      a.aliases.every((alias) => b.aliases.includes(alias)) &&
+      isDeepStrictEqual(parseSchema(a.schemaArgs), parseSchema(b.schemaArgs))
+    );
   } catch (error) {
     if (error instanceof CommandError) return false;
     throw error;
@@ -111,7 +119,7 @@ export async function prepareIndexes(
 
 function schemaProblem({ args }: IndexArgs): string | null {
   try {
-    parseSchema(args);
+    parseSchema(splitAliases(args).schemaArgs);
     return null;
   } catch (error) {
     if (error instanceof CommandError) return replyError(error.reply).message;

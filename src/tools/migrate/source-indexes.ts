@@ -5,15 +5,15 @@ import { fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { FETCH_CATALOG, type FetchedCatalog } from '../../kv/commands/search.js';
 import { CommandError } from '../../kv/handler/errors.js';
+import { indexArgsOf, splitAliases } from '../../kv/search/language/index-args.js';
 import { parseSchema } from '../../kv/search/language/schema.js';
-import { decodeDefinition } from '../../storage/store/index/definition.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import type { Checkpoint } from './checkpoint.js';
 import { argsFromInfo, type InfoReply } from './index-info.js';
 import { OMISSIONS } from './omissions.js';
 import { countKeys, type RedisConnection, type RedisMaster, withRedis } from './redis-source.js';
 
-/** A name, and the arguments that follow it in FT.CREATE. */
+/** A name, and the arguments that follow it in RKV.SETINDEX: any aliases, and those of FT.CREATE. */
 export type IndexArgs = Pick<IndexDefinition, 'name' | 'args'>;
 type Named = Pick<IndexDefinition, 'name'>;
 type Databases = Pick<Checkpoint, 'sourceDatabase' | 'targetDatabase'>;
@@ -81,7 +81,7 @@ class IndexReader {
     if (names.length === 0) return;
     // If the source is rkv, this has the original arguments.
     const catalog = await unlessRefused(connection.call<FetchedCatalog>(FETCH_CATALOG, 0));
-    const originals = catalog?.[1]?.map(decodeDefinition);
+    const originals = catalog?.[1]?.map(indexArgsOf);
     for (const bytes of names) {
       const name = toByteKey(bytes);
       if (this.#seen.has(`${database} ${name}`)) continue;
@@ -91,7 +91,7 @@ class IndexReader {
           throw new RkvError('USAGE', 'rkv indexes only database 0');
         const original = originals?.find((other) => other.name === name)?.args;
         const args = original ?? (await reconstructArgs(connection, bytes));
-        parseSchema(args);
+        parseSchema(splitAliases(args).schemaArgs);
         this.result.definitions.push({ name, args });
         if (original === undefined) this.#omit(OMISSIONS.hiddenIndexOptions);
       } catch (thrown) {

@@ -50,6 +50,7 @@ function setup(memory = new MemoryBudget()) {
   const state = {
     firstBuckets: [0, 128],
     version: 15,
+    searchDefaultDialect: 1,
     requests: [] as Routed[],
     sent: [] as Routed<Work>[],
     canceled: [] as [node: number, queryId: string][],
@@ -76,6 +77,8 @@ function setup(memory = new MemoryBudget()) {
     scheduler: new RequestScheduler(clock),
     memory,
     onCatalogChanged: () => undefined,
+    alterFinisher: { waitFor: async () => undefined },
+    options: state,
     routing: {
       clock,
       node: nodeId(1),
@@ -387,6 +390,61 @@ describe('FT.DROPINDEX with DD', () => {
   });
 });
 
+describe('FT.ALTER', () => {
+  const ALTER = 'FT.ALTER orders SCHEMA ADD color TAG note TEXT sum AS total NUMERIC';
+  const isAltered = ({ index }: Work) => index.args.join(' ').includes('color');
+
+  it.each([
+    ['@status:{open} word', false],
+    ['* RETURN 1 color', false],
+    ['@color:{red}', true],
+    ['-@note:word', true],
+    ['* SORTBY color', true],
+    ['* FILTER total 1 2', true],
+    ['word INFIELDS 1 note', true],
+    ['* RETURN 1 total', true],
+  ])('sends %s to the new definition: %s', async (query, expected) => {
+    const { run, state } = setup();
+    const [, text, options] = /^(.*?)( [A-Z].*)?$/.exec(query)!;
+    expect(await run(ALTER)).toBe('OK');
+    const args = ['orders', text!, ...(options?.trim().split(' ') ?? [])];
+    state.firstBuckets = [0];
+    await run(commandRequest(command('ft.search', ...args)));
+    expect(isAltered(state.sent.at(-1)!.work)).toBe(expected);
+  });
+
+  it('reports a complete index only after the switch', async () => {
+    const { run, state, elsewhere } = setup();
+    await run(ALTER);
+    state.shard = () => ok({ ...FILLING, readyBuckets: 128, lastFailure: null });
+    expect(String(await run('FT.INFO orders'))).toMatch(/color.*indexing,1,/);
+    elsewhere(`RKV.FINISHALTER orders ${state.sent.at(-1)!.work.index.id}`);
+    expect(String(await run('FT.INFO orders'))).toMatch(/color.*indexing,0,/);
+  });
+});
+
+it('gives the shards the default dialect, unless the query has its own', async () => {
+  const { run, state } = setup();
+  state.searchDefaultDialect = 2;
+  expect(await run('FT.SEARCH orders @other:{x}')).toMatch(/Unknown field/);
+  expect(await run('FT.SEARCH orders @other:{x} NOCONTENT DIALECT 1')).toEqual(BOTH);
+  expect(await run('FT.SEARCH orders @status:{$x} NOCONTENT PARAMS 2 x y')).toEqual(BOTH);
+  expect(String((state.sent.at(-1)!.work as { args?: unknown }).args)).toContain('DIALECT,2');
+});
+
+it('needs cluster version 15 for what version 14 cannot read in the catalog', async () => {
+  const { run, state } = setup();
+  state.version = 14;
+  for (const line of [
+    'FT.ALIASADD current orders',
+    'FT.ALTER orders SCHEMA ADD color TAG',
+    'FT.CREATE open FILTER @n>1 SCHEMA n NUMERIC',
+    'RKV.SETINDEX other ALIASES 1 current SCHEMA n NUMERIC',
+  ])
+    expect(await run(line)).toMatch(/needs cluster version 15/);
+  expect(await run('FT.CREATE other SCHEMA n NUMERIC')).toBe('OK');
+});
+
 describe('permissions', () => {
   const user = (readKeys: string[], writeKeys: string[], ...rules: string[]) => ({
     authority: new Caller('ann', {
@@ -415,6 +473,37 @@ describe('permissions', () => {
     await run(SEARCH, reader);
     elsewhere('FT.DROPINDEX orders', 'FT.CREATE orders SCHEMA status TAG');
     expect(await run(SEARCH, reader)).toMatch(DENIED);
+  });
+
+  it('apply to the index behind an alias, and to both indexes when it moves', async () => {
+    const { run, elsewhere } = setup();
+    elsewhere('FT.CREATE users PREFIX 1 user: SCHEMA name TAG', 'FT.ALIASADD people users');
+    const writer = user(['order:*'], ['order:*']);
+    expect(await run('FT.ALIASADD current orders', user(['order:*'], []))).toMatch(DENIED);
+    expect(await run('FT.ALIASADD current orders', writer)).toBe('OK');
+    expect(await run('FT.SEARCH current * NOCONTENT', writer)).toEqual(BOTH);
+    for (const line of [
+      'FT.SEARCH people *',
+      'FT.ALIASADD mine users',
+      'FT.ALIASUPDATE current users',
+      'FT.ALIASUPDATE people orders',
+      'FT.ALIASDEL people',
+      'FT.ALTER people SCHEMA ADD age NUMERIC',
+      'FT.DROPINDEX people',
+    ])
+      expect(await run(line, writer), line).toMatch(DENIED);
+    expect(await run('FT.DROPINDEX current', writer)).toBe('OK');
+    expect(await run('FT._LIST')).toEqual(['users']);
+  });
+
+  it('do not extend to an index that replaces the authorized one', async () => {
+    const { run, state, keyspace, elsewhere } = setup();
+    state.catalogShard = ({ work }) => {
+      if (work.isWrite) elsewhere('FT.DROPINDEX orders', 'FT.CREATE orders SCHEMA status TAG');
+      return keyspace.execute(work);
+    };
+    const writer = user(['order:*'], ['order:*']);
+    expect(await run('FT.ALTER orders SCHEMA ADD n NUMERIC', writer)).toMatch(/just replaced/);
   });
 
   it('require write access to create or drop an index, and DEL for DD', async () => {

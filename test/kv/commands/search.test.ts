@@ -3,7 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_CATALOG_BYTES, MAX_INDEXES } from '../../../src/api/search.js';
 import type { FetchedCatalog } from '../../../src/kv/commands/search.js';
-import { decodeDefinition } from '../../../src/storage/store/index/definition.js';
+import { decodeEntry } from '../../../src/kv/search/catalog-entry.js';
+import { schemaOf } from '../../../src/kv/search/language/definition.js';
+import { encodeDefinition } from '../../../src/storage/store/index/definition.js';
 import { command, MemoryKeyspace } from '../support/memory-keyspace.js';
 
 const SCHEMA = ['PREFIX', 1, 'order:', 'SCHEMA', 'status', 'TAG'];
@@ -14,11 +16,11 @@ function withIndexes(...names: string[]): MemoryKeyspace {
   return keyspace;
 }
 
-function definitions(keyspace: MemoryKeyspace) {
-  const [, encoded] = keyspace.execute(command('rkv.indexes', -1)) as FetchedCatalog;
-  return encoded!.map(decodeDefinition);
-}
-
+const encodedEntries = (keyspace: MemoryKeyspace) =>
+  (keyspace.execute(command('rkv.indexes', -1)) as FetchedCatalog)[1]!;
+const entries = (keyspace: MemoryKeyspace) => encodedEntries(keyspace).map(decodeEntry);
+const definitions = (keyspace: MemoryKeyspace) => entries(keyspace).map((each) => each.definition);
+const aliases = (keyspace: MemoryKeyspace) => entries(keyspace).map((each) => each.aliases);
 const names = (keyspace: MemoryKeyspace) => definitions(keyspace).map(({ name }) => name);
 
 describe('FT.CREATE', () => {
@@ -58,6 +60,88 @@ describe('FT.CREATE', () => {
     const replies = Array.from({ length: 64 }, (_, i) => create(`${i + 10}`, 512));
     expect(replies[0]).toBe('OK');
     expect(replies.at(-1)).toMatch(/limited to 131072 bytes/);
+  });
+});
+
+describe('aliases', () => {
+  it('are added, moved and removed', () => {
+    const keyspace = withIndexes('a', 'b');
+    for (const [line, reply, expected] of [
+      ['ft.aliasadd x a', 'OK', [['x'], []]],
+      ['ft.aliasadd x b', '-Alias already exists', [['x'], []]],
+      ['ft.aliasadd y x', '-Unknown index name (or name is an alias itself)', [['x'], []]],
+      ['ft.aliasupdate b a', '-Alias conflicts with an existing index name', [['x'], []]],
+      ['ft.create x SCHEMA n TAG', '-Index already exists', [['x'], []]],
+      ['ft.aliasupdate x b', 'OK', [[], ['x']]],
+      ['ft.aliasupdate x c', '-Unknown index name (or name is an alias itself)', [[], ['x']]],
+      ['ft.aliasupdate w b', 'OK', [[], ['w', 'x']]],
+      ['ft.aliasdel x', 'OK', [[], ['w']]],
+      ['ft.aliasdel b', '-Alias does not exist', [[], ['w']]],
+      ['rkv.setindex b SCHEMA n TAG', 'OK', [[], ['w']]],
+      ['rkv.setindex a ALIASES 2 v w SCHEMA n TAG', 'OK', [['v', 'w'], []]],
+      [
+        'rkv.setindex v SCHEMA n TAG',
+        '-ERR another index has an alias of that name',
+        [['v', 'w'], []],
+      ],
+      ['ft.dropindex v', 'OK', [[]]],
+    ] as const) {
+      expect(keyspace.run(...(line.split(' ') as [string])), line).toBe(reply);
+      expect(aliases(keyspace), line).toEqual(expected);
+    }
+  });
+
+  it('stay where they are if the other index has no room', () => {
+    const keyspace = withIndexes('a', 'b');
+    keyspace.run('ft.aliasadd', 'x', 'a');
+    for (let i = 0; i < 64; i++) keyspace.run('ft.aliasadd', `alias${i}`, 'b');
+    expect(keyspace.run('ft.aliasupdate', 'x', 'b')).toMatch(/at most 64 aliases/);
+    expect(aliases(keyspace)[0]).toEqual(['x']);
+  });
+
+  it('leave the entry of an index without any as cluster version 14 wrote it', () => {
+    const keyspace = withIndexes('a');
+    expect(Buffer.from(encodedEntries(keyspace)[0]!)).toEqual(
+      encodeDefinition(definitions(keyspace)[0]!),
+    );
+  });
+});
+
+describe('FT.ALTER', () => {
+  const alter = (keyspace: MemoryKeyspace, line: string) =>
+    keyspace.run('ft.alter', ...line.split(' '));
+
+  it('keeps the first definition serving until the last one is complete', () => {
+    const keyspace = withIndexes('a');
+    const [first] = definitions(keyspace);
+    expect(alter(keyspace, 'a SCHEMA ADD note TEXT')).toBe('OK');
+    const [second] = definitions(keyspace);
+    // After a TEXT field, FT.CREATE would take this name for an option.
+    expect(alter(keyspace, 'a SCHEMA ADD weight NUMERIC')).toBe('OK');
+    const [third] = definitions(keyspace);
+    expect(schemaOf(third!).fields.map((field) => field.attribute)).toEqual([
+      'status',
+      'note',
+      'weight',
+    ]);
+    keyspace.run('rkv.finishalter', 'a', second!.id);
+    expect(entries(keyspace)[0]!.serving).toEqual(first);
+    for (let i = 0; i < 2; i++) expect(keyspace.run('rkv.finishalter', 'a', third!.id)).toBe('OK');
+    expect(entries(keyspace)).toMatchObject([{ definition: third, serving: null }]);
+    expect(keyspace.run('rkv.dropindex', 'a', first!.id)).toBe(first!.id);
+  });
+
+  it.each([
+    ['b SCHEMA ADD n TAG', 'Unknown index name'],
+    ['a SCHEMA ADD status TEXT', 'Duplicate field in schema - status'],
+    ['a SCHEMA ADD', 'No fields provided'],
+    ['a SCHEMA ADD SORTABLE', 'does not have a type'],
+    ['a SCHEMA DROP status', 'Unknown action'],
+    ['a SKIPINITIALSCAN SCHEMA ADD n TAG', 'SKIPINITIALSCAN in FT.ALTER is not supported'],
+  ])('refuses %s', (line, error) => {
+    const keyspace = withIndexes('a');
+    expect(alter(keyspace, line)).toContain(error);
+    expect(entries(keyspace)[0]!.serving).toBeNull();
   });
 });
 

@@ -84,6 +84,40 @@ it.each([[[]], [['DD']]])('a retry of FT.DROPINDEX %j spares a later index', asy
   await expect(scenario.execute(CREATE)).rejects.toThrow('Index already exists');
 });
 
+it('the old schema serves while FT.ALTER fills the new one, whichever node fails', async () => {
+  const scenario = await Scenario.open({ options: { shards: 2 } });
+  await scenario.execute(CREATE);
+  await scenario.execute(command('ft.aliasadd', 'current', 'orders'));
+  for (let i = 0; i < 12; i++)
+    await scenario.execute(command('hset', `order:${i}`, 'status', 'open', 'total', `${i}`));
+  const count = (query: string) => command('ft.search', 'current', query, 'LIMIT', '0', '0');
+  const alter = scenario.send(
+    command('ft.alter', ...'current SCHEMA ADD total NUMERIC'.split(' ')),
+    scenario.node(1),
+    scenario.nextRequestId(),
+  );
+  await scenario.until('a node has both definitions', () =>
+    scenario.cluster.nodes.some(({ indexes }) => indexes?.definitions.size === 2),
+  );
+  // The node that was going to make the switch.
+  scenario.kill(1);
+  expect(alter.reply).not.toBe('OK');
+  const attempts = [];
+  for (let i = 0; i < 40; i++) {
+    const node = scenario.node(2 + (i % 2));
+    attempts.push([scenario.send(count('@status:{open}'), node), 12] as const);
+    attempts.push([scenario.send(count('@total:[0 4]'), node), 5] as const);
+    await scenario.advance(100);
+  }
+  await scenario.start(1);
+  await untilAllHave(scenario, 1);
+  await scenario.advance(5000);
+  for (const [{ reply }, total] of attempts)
+    expect(reply).toMatchObject({ items: [[total], expect.anything()] });
+  for (const { indexes } of scenario.cluster.nodes)
+    expect([...indexes!.definitions.values()][0]!.args.join(' ')).toContain('total');
+});
+
 it('searches count each document once while shards merge', async () => {
   const scenario = await Scenario.open({ options: { shards: 2 } });
   await scenario.execute(CREATE);

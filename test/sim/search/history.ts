@@ -7,7 +7,8 @@
 
 import type { ByteKey } from '../../../src/common/bytes.js';
 import type { WriteBatch } from '../../../src/kv/entry/types.js';
-import { CATALOG_KEY, catalogDefinitions, isCatalog } from '../../../src/kv/search/catalog.js';
+import { CATALOG_KEY, isCatalog } from '../../../src/kv/search/catalog.js';
+import { decodeEntry } from '../../../src/kv/search/catalog-entry.js';
 import type { BackupKey } from '../../../src/rpc/codec/backup-chunk.js';
 import { type BucketRange, contains, type Descriptor } from '../../../src/shard/descriptor.js';
 import { type GroupId, META_GROUP, type NodeId } from '../../../src/shard/ids.js';
@@ -143,6 +144,8 @@ export class KeyHistories implements Watcher {
   /** The versions of the catalog from one position to another. By default, only the current one. */
   catalogs(from = this.position, to = from): IndexDefinition[][] {
     const values = this.values(CATALOG_KEY.key, from, to);
-    return values.map((value) => catalogDefinitions(value?.elements ?? []));
+    return values.map((value) =>
+      (value?.elements ?? []).map((element) => decodeEntry(element.value).definition),
+    );
   }
 }

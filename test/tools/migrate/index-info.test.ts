@@ -35,6 +35,7 @@ it("reconstructs RediSearch's fields and options", () => {
       '$.e AS e VECTOR HNSW 10 TYPE FLOAT32 DIM 4 DISTANCE_METRIC COSINE M 16 EF_CONSTRUCTION 200',
   );
   expect(reconstruct(infoReply({ definition: [] }))).toContain('SCORE 0');
+  expect(reconstruct(infoReply({ definition: ['filter', '@n>1'] }))).toContain('FILTER @n>1');
 });
 
 it("reconstructs valkey-search's fields", () => {
@@ -59,7 +60,7 @@ it("reconstructs valkey-search's fields", () => {
 const FLOAT64 = ['algorithm', 'FLAT', 'data_type', 'FLOAT64', 'dim', 2, 'distance_metric', 'L2'];
 
 it.each([
-  ['FILTER', { definition: ['filter', '@total>1'] }],
+  ['FILTER', { definition: ['filter', 'log(@total)>1'] }],
   ['german', { definition: ['default_language', 'german'] }],
   ['SCORE_FIELD', { definition: ['score_field', 'rank'] }],
   ['new_option', { definition: ['new_option', '1'] }],

@@ -34,6 +34,7 @@ import type {
 import { ITEM_UNITS, Work } from '../work.js';
 import { cutSortKey, remainderColumn, valueColumn } from './columns.js';
 import { type FieldValue, fieldValues, Unindexable } from './field-values.js';
+import { passesFilter } from './filter.js';
 import { TermTable } from './term-table.js';
 import { TERM_KINDS } from './terms.js';
 
@@ -45,14 +46,15 @@ let spareTable: TermTable | null = null;
 
 /**
  * Returns a failure, and does not throw, if a value does not fit its field or exceeds a limit.
+ * Returns null if the schema's FILTER excludes the key.
  *
- * @param content - A hash needs only the schema's fields.
+ * @param content - A hash needs only the fields of the schema and of its filter.
  * @param wanted - Limits the terms, the columns and the length to these fields. The other fields are
  *   still checked, so the same documents fail.
  */
 export function* analyze(
   schema: Schema,
-  _key: ByteKey,
+  key: ByteKey,
   content: DocumentContent,
   wanted: ReadonlySet<Field> | null = null,
 ): Steps<AnalysisResult> {
@@ -60,6 +62,7 @@ export function* analyze(
   spareTable = null;
   try {
     const work = new Work();
+    if (schema.filter && !(yield* passesFilter(schema.filter, key, content, work))) return null;
     const values = yield* fieldValues(schema, content, work);
     const builder = new AnalysisBuilder(schema, table, work);
     for (const field of schema.fields) {

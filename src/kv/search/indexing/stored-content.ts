@@ -116,7 +116,10 @@ export const analyzeStored = (async (
 
 function identifiersOf(definition: IndexDefinition): ByteKey[] {
   try {
-    return schemaOf(definition).fields.map(({ identifier }) => identifier);
+    const { fields, filter } = schemaOf(definition);
+    return [
+      ...new Set([...fields, ...(filter?.inputs ?? [])].flatMap((each) => each.identifier ?? [])),
+    ];
   } catch {
     // `analyzeSafely` meets the same error, and reports it.
     return [];

@@ -42,7 +42,7 @@ function withoutOverlaps(prefixes: readonly ByteKey[]): ByteKey[] {
 }
 
 /** An ID is a hash of the arguments, so nodes that run in one process can share this cache. */
-const schemas = new LRUCache<IndexId, Schema>({ max: 2 * MAX_INDEXES });
+const schemas = new LRUCache<IndexId, Schema>({ max: 4 * MAX_INDEXES });
 
 /**
  * Returns a definition's schema. Repeated calls normally return the same object.
@@ -54,6 +54,22 @@ export function schemaOf(definition: IndexDefinition): Schema {
   if (schema === undefined) {
     schema = parseSchema(definition.args);
     schemas.set(definition.id, schema);
+  }
+  return schema;
+}
+
+const servingSchemas = new WeakMap<IndexDefinition, Schema>();
+
+/**
+ * Returns the schema of a definition that serves while `latest` is being filled. Parsing a query with it
+ * throws `NEEDS_ADDED_FIELD` if only `latest` can answer.
+ */
+export function servingSchemaOf(serving: IndexDefinition, latest: IndexDefinition): Schema {
+  let schema = servingSchemas.get(latest);
+  if (schema === undefined) {
+    const old = schemaOf(serving);
+    schema = { ...old, addedFields: schemaOf(latest).fields.slice(old.fields.length) };
+    servingSchemas.set(latest, schema);
   }
   return schema;
 }

@@ -44,6 +44,7 @@ import type {
   VectorQuery,
 } from '../types.js';
 import { excerpt, unsupported } from './arg-cursor.js';
+import { fieldNamed } from './fields.js';
 import { type ExactNumber, parseExactNumber, remainderOf } from './numbers.js';
 import {
   type Dialect,
@@ -595,7 +596,7 @@ class QueryParser {
   /** Returns undefined only in dialect 1. */
   #lookUp({ text, offset }: Token): Field | undefined {
     const name = unescapeText(text);
-    const field = this.#schema.fields.find(({ attribute }) => attribute === name);
+    const field = fieldNamed(this.#schema, name);
     if (field === undefined && !this.#isDialect1) throw errorAt('Unknown field', offset, name);
     return field;
   }

@@ -15,7 +15,8 @@ import type { Args } from '../../commands/spec.js';
 import { CommandError } from '../../handler/errors.js';
 import { UNMETERED } from '../../json/node.js';
 import { parsePath, type Segment } from '../../json/path.js';
-import type { Field, Schema, VectorField } from '../types.js';
+import { Expression } from '../aggregate/expression/expression.js';
+import type { Field, IndexFilter, Schema, VectorField } from '../types.js';
 import { ArgCursor, excerpt, unsupported } from './arg-cursor.js';
 
 /** A field's ordinal is one byte of its terms. */
@@ -24,13 +25,13 @@ const MAX_FIELDS = 255;
 const MAX_PREFIXES = 256;
 const MAX_STOP_WORDS = 1024;
 const MAX_DIMENSIONS = 32_768;
+const MAX_FILTER_INPUTS = 32;
 
 /** These only tune Redis's data structures, or disable what rkv lacks anyway. */
 const IGNORED_OPTIONS = new Set(['MAXTEXTFIELDS', 'NOHL', 'NOSCOREIDX']);
 /** In Redis, each of these changes which documents match, their scores or the index's lifetime. */
 const REFUSED_OPTIONS = new Set([
   'ASYNC',
-  'FILTER',
   'INDEXALL',
   'LANGUAGE_FIELD',
   'NOFIELDS',
@@ -53,6 +54,9 @@ const FIELD_OPTIONS: Record<Field['type'], readonly string[]> = {
   VECTOR: ['INDEXMISSING'],
 };
 
+/** See `alteredArgs`. No field can start like this, since ADD is not a type. */
+const ADDED_FIELDS_MARKER = ['SCHEMA', 'ADD'];
+
 const TUNING_OPTIONS: Record<VectorField['algorithm'], readonly string[]> = {
   FLAT: ['INITIAL_CAP', 'BLOCK_SIZE'],
   HNSW: ['INITIAL_CAP', 'BLOCK_SIZE', 'M', 'EF_CONSTRUCTION', 'EF_RUNTIME', 'EPSILON'],
@@ -65,32 +69,79 @@ const overLimit = (limit: number, what: string): CommandError =>
  * @param args - The arguments after the index's name.
  * @throws {CommandError} If they are malformed, exceed a limit, or have an unsupported option.
  */
-export function parseSchema(args: Args): Schema {
+export const parseSchema = (args: Args): Schema => parse(args).schema;
+
+/** True if the arguments need `INDEX_EDITS_CLUSTER_VERSION`. Throws as `parseSchema` does. */
+export const usesIndexEdits = (args: Args): boolean => parse(args).usesEdits;
+
+function parse(args: Args): { schema: Schema; usesEdits: boolean } {
   let bytes = 0;
   for (const arg of args) {
     bytes += arg.length + 1;
     if (bytes > MAX_CATALOG_BYTES) throw overLimit(MAX_CATALOG_BYTES, 'bytes');
   }
   const cursor = new ArgCursor(args);
-  const options = parseIndexOptions(cursor);
+  const { filterText, ...options } = parseIndexOptions(cursor);
+  let usesEdits = filterText !== null;
   if (cursor.isAtEnd) throw new CommandError('Fields arguments are missing');
   const fields: Field[] = [];
   while (!cursor.isAtEnd) {
     if (fields.length === MAX_FIELDS) throw overLimit(MAX_FIELDS, 'fields');
+    if (ADDED_FIELDS_MARKER.every((word, i) => optionToken(args[cursor.position + i]) === word)) {
+      for (const word of ADDED_FIELDS_MARKER) cursor.accept(word);
+      usesEdits = true;
+    }
     const field = parseField(cursor, options.on, fields.length);
     if (fields.some(({ attribute }) => attribute === field.attribute))
       throw new CommandError(`Duplicate field in schema - ${excerpt(field.attribute)}`);
     fields.push(field);
   }
-  return { ...options, fields };
+  const filter = filterText === null ? null : parseFilter(filterText, options.on, fields);
+  return { schema: { ...options, fields, filter }, usesEdits };
+}
+
+/**
+ * Returns the arguments of FT.CREATE for an index after FT.ALTER. They are the old ones and the new fields.
+ * A marker precedes a field with a name such as `weight`, which would read as an option of the one before.
+ *
+ * @param alterArgs - The arguments of FT.ALTER after the index's name.
+ * @throws {CommandError} Unless these start with SCHEMA ADD, and have more.
+ */
+export function alteredArgs(args: Args, alterArgs: Args): Args {
+  const cursor = new ArgCursor(alterArgs);
+  if (cursor.accept('SKIPINITIALSCAN')) throw unsupported('SKIPINITIALSCAN in FT.ALTER');
+  if (!cursor.accept('SCHEMA')) throw new CommandError('ALTER must be followed by SCHEMA');
+  if (!cursor.accept('ADD')) throw new CommandError('Unknown action passed to ALTER SCHEMA');
+  if (cursor.isAtEnd) throw new CommandError('No fields provided');
+  const isAmbiguous = ['UNF', ...Object.values(FIELD_OPTIONS).flat()].includes(cursor.peek());
+  const marker = isAmbiguous ? ADDED_FIELDS_MARKER.map(fromByteKey) : [];
+  return [...args, ...marker, ...alterArgs.slice(cursor.position)];
+}
+
+/** A name is `__key`, an attribute, or in a hash any other field. */
+function parseFilter(text: ByteKey, on: Schema['on'], fields: readonly Field[]): IndexFilter {
+  const names = new Set<ByteKey>();
+  new Expression(text, { slotOf: (name) => names.add(name).size, isPortable: true });
+  if (names.size > MAX_FILTER_INPUTS) throw overLimit(MAX_FILTER_INPUTS, 'fields in FILTER');
+  const inputs = Array.from(names, (name) => {
+    if (name === '__key') return { name, identifier: null, isNumeric: false };
+    const field = fields.find(({ attribute }) => attribute === name);
+    if (field === undefined && on === 'JSON')
+      throw new CommandError(`Property \`${excerpt(name)}\` of FILTER is not in the schema`);
+    return { name, identifier: field?.identifier ?? name, isNumeric: field?.type === 'NUMERIC' };
+  });
+  return { text, inputs };
 }
 
 /** Reads up to and including the keyword SCHEMA. */
-function parseIndexOptions(cursor: ArgCursor): Omit<Schema, 'fields'> {
+function parseIndexOptions(
+  cursor: ArgCursor,
+): Omit<Schema, 'fields' | 'filter'> & { filterText: ByteKey | null } {
   let on: Schema['on'] = 'HASH';
   let prefixes: ByteKey[] = [];
   let stopWords: ByteKey[] | null = null;
   let defaultScore = 1;
+  let filterText: ByteKey | null = null;
   while (!cursor.accept('SCHEMA')) {
     if (cursor.isAtEnd) throw new CommandError('No schema found');
     const given = cursor.bytes('SCHEMA');
@@ -109,11 +160,18 @@ function parseIndexOptions(cursor: ArgCursor): Omit<Schema, 'fields'> {
       defaultScore = cursor.number(option);
       if (defaultScore < 0 || defaultScore > 1) throw new CommandError('Invalid score');
     } else if (option === 'LANGUAGE') cursor.english();
+    else if (option === 'FILTER') filterText = cursor.text(option);
     else if (REFUSED_OPTIONS.has(option)) throw unsupported(`${option} in FT.CREATE`);
     else if (!IGNORED_OPTIONS.has(option))
       throw new CommandError(`Unknown argument \`${excerpt(toByteKey(given))}\``);
   }
-  return { on, prefixes: prefixes.length > 0 ? prefixes : [''], stopWords, defaultScore };
+  return {
+    on,
+    prefixes: prefixes.length > 0 ? prefixes : [''],
+    stopWords,
+    defaultScore,
+    filterText,
+  };
 }
 
 const lowercaseAscii = (text: ByteKey): ByteKey =>

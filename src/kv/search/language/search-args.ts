@@ -5,12 +5,13 @@
  */
 
 import { MAX_SEARCH_RESULTS } from '../../../api/search.js';
-import { type ByteKey, toByteKey } from '../../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
 import { optionToken } from '../../commands/args.js';
 import type { Args } from '../../commands/spec.js';
 import { CommandError, wrongArity } from '../../handler/errors.js';
 import type { Field, Query, ReturnedField, Schema, Search, SortBy } from '../types.js';
 import { ArgCursor, excerpt, unsupported } from './arg-cursor.js';
+import { fieldNamed, loadedField } from './fields.js';
 import { type Dialect, queryTooLarge } from './query-lexer.js';
 import { type Bound, geoQuery, numericQuery, parseBound, parseQuery } from './query-parser.js';
 
@@ -78,6 +79,13 @@ export class SharedOptions {
   }
 }
 
+/**
+ * Makes a query's arguments independent of the cluster's default dialect, so that all shards read them
+ * alike. A DIALECT among them comes later, and so still decides.
+ */
+export const withDialect = (args: Args, defaultDialect: Dialect): Args =>
+  defaultDialect === 1 ? args : args.toSpliced(1, 0, fromByteKey('DIALECT'), fromByteKey('2'));
+
 /** @throws {CommandError} If the arguments of a query are too many or too large to parse at once. */
 export function checkArgumentSize(args: Args): void {
   if (args.length > MAX_ARGUMENTS) throw queryTooLarge(MAX_ARGUMENTS, 'arguments');
@@ -110,6 +118,9 @@ export function parseSearch(schema: Schema, args: Args, defaultDialect: Dialect 
   for (const cursor = new ArgCursor(args, 1); !cursor.isAtEnd; )
     parseOption(schema, cursor, options);
   const { query, knn, distanceNames } = parseQuery(schema, args[0]!, options);
+  // These names are resolved later, but may need a field that this schema lacks.
+  for (const name of options.textFields ?? []) fieldNamed(schema, name);
+  for (const { identifier } of options.returned ?? []) loadedField(schema, identifier);
   const { filters } = options;
   return {
     query: filters.length === 0 ? query : { kind: 'and', children: [query, ...filters] },
@@ -226,7 +237,7 @@ function parseGeoFilter(schema: Schema, cursor: ArgCursor): Query {
 }
 
 function filteredField<Type extends Field['type']>(schema: Schema, name: ByteKey, type: Type) {
-  const field = schema.fields.find(({ attribute }) => attribute === name);
+  const field = fieldNamed(schema, name);
   if (field === undefined) throw new CommandError(`Unknown Field '${excerpt(name)}'`);
   if (field.type !== type)
     throw new CommandError(`Field '${excerpt(name)}' is not a ${type.toLowerCase()} field`);
@@ -240,7 +251,7 @@ function resolveSortBy(
 ): SortBy {
   const name = given.startsWith('@') ? given.slice(1) : given;
   if (distanceNames.includes(name)) return { kind: 'distance', name, isDescending };
-  const field = schema.fields.find(({ attribute }) => attribute === given || attribute === name);
+  const field = fieldNamed(schema, given) ?? fieldNamed(schema, name);
   if (field === undefined)
     throw new CommandError(`Property \`${excerpt(given)}\` not loaded nor in schema`);
   if (field.type === 'VECTOR') throw unsupported('SORTBY on a vector', 'sort by its distance');

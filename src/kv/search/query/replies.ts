@@ -80,6 +80,7 @@ export function infoReply(
       index_definition: objectReply({
         key_type: schema.on,
         prefixes: schema.prefixes.map(bulk),
+        ...(schema.filter && { filter: bulk(schema.filter.text) }),
         default_score: doubleReply(schema.defaultScore),
         indexes_all: 'false',
       }),

@@ -8,7 +8,7 @@ import { byte, bytes, decode, encode, list, struct, text, uint } from '../../lay
 import { dataKey } from '../encoding/keys.js';
 import type { IndexDefinition } from './types.js';
 
-const DEFINITION = struct<IndexDefinition>({
+export const DEFINITION = struct<IndexDefinition>({
   id: uint(),
   name: text,
   keyType: byte,

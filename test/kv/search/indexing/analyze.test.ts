@@ -200,7 +200,7 @@ describe('analyze', () => {
     [
       'a text of 8 MiB',
       'TEXT',
-      () => ({ f: words(200_000).padEnd(MAX_VALUE_BYTES - 8, ' x') }),
+      () => ({ f: words(200_000).padEnd(MAX_VALUE_BYTES - 8, ' x'.padEnd(30)) }),
       200_001,
     ],
     ['one huge tag', 'TAG', () => ({ f: 'É'.repeat(400_000) }), 1],
@@ -231,6 +231,44 @@ describe('analyze', () => {
     for (; !step.done; step = suspended.next()) termsOf('TEXT', hash({ f: 'another text' }));
     expect(step.value).toEqual(runToEnd(stepsFor('TEXT', content)));
   });
+});
+
+describe('FILTER', () => {
+  const outcome = (args: string, content: DocumentContent) => {
+    const result = runToEnd(analyze(schemaFrom(args), 'item:1', content));
+    return result === null ? 'excluded' : 'failure' in result ? 'failed' : 'indexed';
+  };
+
+  it.each([
+    ['@n>9', { n: '10' }, 'indexed'],
+    ['@n>9', { n: '9' }, 'excluded'],
+    ['@n>9', {}, 'excluded'],
+    ['!exists(@n)', {}, 'indexed'],
+    ['@n>@m', { n: '10', m: '9' }, 'indexed'],
+    ['@n>9007199254740992', { n: '9007199254740993' }, 'indexed'],
+    ['startswith(@__key,"item:")', {}, 'indexed'],
+    ['@kind=="shoe"', { kind: 'shoe', n: 'many' }, 'failed'],
+    ['@kind=="shoe"', { kind: 'hat', n: 'many' }, 'excluded'],
+  ])('%s on the hash %j', (filter, fields, expected) => {
+    expect(outcome(`FILTER ${filter} SCHEMA n NUMERIC m NUMERIC`, hash(fields))).toBe(expected);
+  });
+
+  it.each([
+    ['@n>9&&@t=="é"', { n: 10, t: 'é' }, 'indexed'],
+    ['@n>9', { n: null }, 'excluded'],
+    ['@n>9', { t: 'x' }, 'excluded'],
+    ['@t==1', { t: true }, 'indexed'],
+    ['@t', { t: false }, 'excluded'],
+  ])('%s on the JSON document %j', (filter, document, expected) => {
+    const args = `ON JSON FILTER ${filter} SCHEMA $.n AS n NUMERIC $.t AS t TAG`;
+    expect(outcome(args, json(document))).toBe(expected);
+  });
+
+  it.each([
+    ['FILTER @n> SCHEMA n NUMERIC', /syntax/i],
+    ['FILTER log(@n) SCHEMA n NUMERIC', /not supported/],
+    ['ON JSON FILTER @m SCHEMA $.n AS n NUMERIC', /`m` of FILTER is not in the schema/],
+  ])('refuses %s', (args, error) => expect(() => schemaFrom(args)).toThrow(error));
 });
 
 describe('JsonScanner', () => {

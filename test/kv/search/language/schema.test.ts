@@ -85,7 +85,7 @@ describe('parseSchema', () => {
   });
 
   it.each([
-    ['FILTER @a>1 SCHEMA a TAG', 'FILTER'],
+    ['TEMPORARY 60 SCHEMA a TAG', 'TEMPORARY'],
     ['SKIPINITIALSCAN SCHEMA a TAG', 'SKIPINITIALSCAN'],
     ['NOOFFSETS SCHEMA a TAG', 'NOOFFSETS'],
     ['TEMPORARY 5 SCHEMA a TAG', 'TEMPORARY'],
