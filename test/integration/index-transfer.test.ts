@@ -53,7 +53,9 @@ const only = (outcomes: object) => ({
 it('restores the indexes of a backup, and resolves conflicts as it is told', async () => {
   await addOrders(rkv.target);
   await run(`FT.CREATE orders ${BY_STATUS}`);
-  await run(`FT.CREATE totals ${BY_TOTAL}`);
+  await run(`FT.CREATE totals FILTER @total>1 ${BY_TOTAL}`);
+  await run('FT.ALTER totals SCHEMA ADD note TEXT');
+  await run('FT.ALIASADD sums totals');
   const original = await definitions();
   await rkv.sandbox.json(cli('backup create full.rkvb'));
 
@@ -142,6 +144,7 @@ it('imports the indexes of another rkv exactly, verifies them, and exports them'
   const source = rkv.connect(Number(address.split(':')[1]));
   await addOrders(source);
   await run(`FT.CREATE orders ${BY_STATUS}`, source);
+  await run('FT.ALIASADD live orders', source);
   const from = `--from redis://${address}`;
 
   const refusal = await rkv.sandbox.rkv(cli(`import ${from}/0 --database 2`));
@@ -154,14 +157,14 @@ it('imports the indexes of another rkv exactly, verifies them, and exports them'
     stdout: 'imported 3 keys\nsearch indexes: orders\n',
     stderr: expect.not.stringContaining('index'),
   });
-  expect(await definitions()).toEqual([`orders ${BY_STATUS}`]);
+  expect(await definitions()).toEqual([`orders ALIASES 1 live ${BY_STATUS}`]);
   expect(await matches('@status:{open}')).toBe(3);
   for (const file of ['indexes.ndjson', 'indexes.rdb'].map((name) => rkv.sandbox.path(name))) {
     expect(await rkv.sandbox.rkv(cli(`export ${file}`))).toMatchObject({ code: 0 });
     await run('FLUSHALL');
     expect(await definitions()).toEqual([]);
     expect(await rkv.sandbox.rkv(cli(`import ${file}`))).toMatchObject({ code: 0, stderr: '' });
-    expect(await definitions()).toEqual([`orders ${BY_STATUS}`]);
+    expect(await definitions()).toEqual([`orders ALIASES 1 live ${BY_STATUS}`]);
   }
 
   await run(`FT.CREATE totals ${BY_TOTAL}`, source);

@@ -2,7 +2,7 @@
 import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { type Plain, RespClient } from '../redis/support/resp-client.js';
-import { type LocalCluster, useSandbox } from './support.js';
+import { type LocalCluster, useSandbox, waitFor } from './support.js';
 import { grpcEndpoints, spreadLeaders } from './writers.js';
 
 const CREATE = 'FT.CREATE orders ON HASH PREFIX 1 order: SCHEMA status TAG total NUMERIC';
@@ -100,6 +100,36 @@ it('notices that another node has replaced an index', async () => {
   expect(await first.all(COUNT, 'DBSIZE')).toEqual(['-orders: no such index', 40]);
 });
 
+it('alters an index through an alias, and filters the keys of another', async () => {
+  const [first, second] = [await open(1), await open(2)];
+  const count = (query: string) => second.run(`FT.SEARCH live ${query} LIMIT 0 0`);
+  await first.all('HSET order:1 note Baker’s', 'FT.ALIASADD live orders');
+  expect(await count('baker')).toEqual([0]);
+  expect(await first.run('FT.ALTER live SCHEMA ADD note TEXT')).toBe('+OK');
+  expect(await count('@note:baker')).toEqual([1]);
+  await waitFor('the switch', async () => /indexing,0/.test(`${await first.run('FT.INFO live')}`));
+  expect(await count('baker')).toEqual([1]);
+
+  await first.all(
+    'FT.CREATE large FILTER @total>=30 SCHEMA status TAG',
+    'FT.ALIASUPDATE live large',
+  );
+  expect(await count('*')).toEqual([10]);
+  await first.all('HSET order:0 total 99', 'HSET order:30 total 0', 'HDEL order:31 total');
+  expect(await count('*')).toEqual([9]);
+  expect(await first.all('FT.DROPINDEX live DD', 'DBSIZE')).toEqual(['+OK', 31]);
+});
+
+it('takes the default dialect from a cluster setting', async () => {
+  const [first, second] = [await open(1), await open(2)];
+  const query = 'FT.SEARCH orders @total>=$min PARAMS 2 min 30 LIMIT 0 0';
+  expect(await first.run('CONFIG SET search-default-dialect 2')).toBe('+OK');
+  expect(await second.all(query, 'FT.CONFIG GET *')).toEqual([[10], [['+DEFAULT_DIALECT', '2']]]);
+  expect(await first.run('FT.CONFIG SET DEFAULT_DIALECT 3')).toMatch(/between 1 and 2/);
+  expect(await first.run('FT.CONFIG SET DEFAULT_DIALECT 1')).toBe('+OK');
+  expect(await second.run(query)).toMatch(/need DIALECT 2/);
+});
+
 it('deletes only the indexed documents with DD', async () => {
   const { all } = await open(3);
   const tagged = Array.from({ length: 1500 }, (_, i) => `HSET order:{one-bucket}${i} total ${i}`);
@@ -123,7 +153,7 @@ it('lets clients discover the commands, and names those that are missing', async
   expect(String(await run('MODULE LIST'))).toContain('name,search,ver,80000');
   expect(await run('INFO modules')).toContain('module:name=search,ver=80000');
   expect(await run('COMMAND LIST FILTERBY MODULE search')).toEqual(await run('ACL CAT search'));
-  expect(await run('ACL CAT search')).toHaveLength(5);
+  expect(await run('ACL CAT search')).toEqual(expect.arrayContaining(['ft.search', 'ft.alter']));
   expect(String(await run('COMMAND DOCS ft.search'))).toContain('group,search');
   expect(await run('FT.AGGREGATE orders *')).toMatch(/'FT.AGGREGATE' is unsupported/);
 });

@@ -18,8 +18,7 @@ const EXCEPTIONS: ReadonlyMap<string, readonly string[]> = new Map(
     'keyspace dangerous': 'flushall flushdb keys restore',
     'set sortedset list dangerous': 'sort sort_ro',
     'search dangerous': 'ft.dropindex',
-    'admin dangerous':
-      'ft.config|get ft.config|set lastsave role bgrewriteaof bgsave save psync sync',
+    'admin dangerous': 'lastsave role bgrewriteaof bgsave save psync sync',
     connection: 'asking command readonly readwrite wait waitaof',
     'scripting write': 'function|delete function|flush function|load function|restore',
   }).flatMap(([categories, names]) =>

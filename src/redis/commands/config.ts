@@ -85,7 +85,7 @@ const DIALECT_SETTING = 'search-default-dialect';
 /** RediSearch's own command for its settings, which Redis 8 also has in CONFIG. */
 export const SEARCH_CONFIG = container({
   name: 'ft.config',
-  group: 'search',
+  group: 'server',
   since: '8.0.0',
   summary: 'A container for the settings of search.',
   defaults: { flags: ['admin', 'noscript'], differs: `The only option is ${DEFAULT_DIALECT}.` },
