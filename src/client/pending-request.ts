@@ -75,9 +75,12 @@ export class PendingRequest implements WireRequest {
     return this.sequence !== 0;
   }
 
-  /** A message bypasses the log, so no shard could tell that a second attempt repeats the first. */
+  /**
+   * Messages and cursors bypass the log, so no shard could tell that a second attempt repeats the first.
+   * It would publish a message twice, or skip the rows of the lost reply.
+   */
   get mayResend(): boolean {
-    return !this.maybeApplied || !/^s?publish$/i.test(this.command.name);
+    return !this.maybeApplied || !/^(s?publish|ft\.cursor)$/i.test(this.command.name);
   }
 
   /** The node limits a long command, and the connection's keepalive detects a dead node. */

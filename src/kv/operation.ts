@@ -23,6 +23,7 @@ import type { ListedExpiries } from './expiry-filter.js';
 import type { Absence, SourceKey } from './handler/source.js';
 import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './participant/intent.js';
 import type { Request } from './request.js';
+import type { AggregatePart, ShardOptions } from './search/aggregate/plan.js';
 import type { SearchResult, TextStatistics, Window } from './search/types.js';
 import type { HistoryPage, HistoryQuery } from './watch/records.js';
 import type { SelectorId } from './watch/selector.js';
@@ -249,6 +250,14 @@ export type Operation =
     } & IndexRead)
   /** Counts what the scores of a search depend on. `args` are as above. */
   | ({ readonly kind: 'index-statistics'; readonly args: readonly Uint8Array[] } & IndexRead)
+  /** `args` are those of FT.AGGREGATE after the index. */
+  | ({
+      readonly kind: 'aggregate';
+      readonly args: readonly Uint8Array[];
+      readonly statistics: TextStatistics | null;
+    } & ShardOptions &
+      IndexRead)
+  | ({ readonly kind: 'tag-values'; readonly attribute: Uint8Array } & IndexRead)
   /** Counts the documents exactly, for FT.INFO. */
   | ({ readonly kind: 'index-info' } & IndexRead)
   /** Lists up to `limit` indexed documents, for FT.DROPINDEX with DD. */
@@ -306,6 +315,8 @@ export interface OperationResults {
   'watch-read': HistoryPage | null;
   search: IndexOutcome<SearchResult>;
   'index-statistics': IndexOutcome<TextStatistics>;
+  aggregate: IndexOutcome<AggregatePart>;
+  'tag-values': IndexOutcome<AggregatePart>;
   /** With `not-ready`, `documents` is an upper bound, since some clients name new keys after it. */
   'index-info': IndexOutcome<
     IndexStats & {
@@ -344,6 +355,8 @@ const IS_WRITE = {
   'watch-read': false,
   search: false,
   'index-statistics': false,
+  aggregate: false,
+  'tag-values': false,
   'index-info': false,
   'index-keys': false,
 } as const satisfies Record<OperationKind, boolean>;

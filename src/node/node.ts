@@ -338,6 +338,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     catalog,
     scheduler,
     memory,
+    messenger,
+    random: environment.random,
     cancellation: new QueryCancellation({ clock, messenger, searchScheduler, livePeers }),
     onCatalogChanged: catalogFollower.wakeAll,
   });

@@ -1,4 +1,5 @@
 /** The FT.* commands on a real cluster with four shards, through every API. */
+import { createClient } from 'redis';
 import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { type Plain, RespClient } from '../redis/support/resp-client.js';
@@ -148,6 +149,43 @@ it.each([
   expect(await (await open(3)).run('FT._LIST')).toEqual(left);
 });
 
+it.each([2, 3] as const)(
+  'aggregates for node-redis in RESP%i, with a cursor that any node can read',
+  async (RESP) => {
+    const [first, second] = await Promise.all(
+      [1, 2].map((node) =>
+        createClient({ url: `redis://${address(node, 'redis')}`, RESP }).connect(),
+      ),
+    );
+    onTestFinished(async () => void (await Promise.all([first!.close(), second!.close()])));
+    const facet = await first!.ft.aggregate('orders', '@total:[$min +inf]', {
+      PARAMS: { min: 10 },
+      STEPS: [
+        {
+          type: 'GROUPBY',
+          properties: '@status',
+          REDUCE: { type: 'SUM', property: '@total', AS: 'sum' },
+        },
+        { type: 'SORTBY', BY: { BY: '@sum', DIRECTION: 'DESC' }, MAX: 1 },
+      ],
+    });
+    expect(facet).toMatchObject({ total: 2, results: [{ status: 'paid', sum: '375' }] });
+    expect(await second!.ft.tagVals('orders', 'status')).toEqual(['open', 'paid']);
+
+    const options = { LOAD: '@total', COUNT: 3 } as const;
+    let page = await first!.ft.aggregateWithCursor('orders', '*', options);
+    const rows = [...page.results];
+    for (; page.cursor !== 0; rows.push(...page.results))
+      page = await second!.ft.cursorRead('orders', page.cursor);
+    expect(rows.map(({ total }) => total)).toEqual(
+      Array.from({ length: 40 }, (_, i) => `${i}`).sort(),
+    );
+    const { cursor } = await first!.ft.aggregateWithCursor('orders', '*', options);
+    expect(await second!.ft.cursorDel('orders', cursor)).toBe('OK');
+    await expect(first!.ft.cursorRead('orders', cursor)).rejects.toThrow('Cursor not found');
+  },
+);
+
 it('lets clients discover the commands, and names those that are missing', async () => {
   const { run } = await open(1);
   expect(String(await run('MODULE LIST'))).toContain('name,search,ver,80000');
@@ -155,7 +193,7 @@ it('lets clients discover the commands, and names those that are missing', async
   expect(await run('COMMAND LIST FILTERBY MODULE search')).toEqual(await run('ACL CAT search'));
   expect(await run('ACL CAT search')).toEqual(expect.arrayContaining(['ft.search', 'ft.alter']));
   expect(String(await run('COMMAND DOCS ft.search'))).toContain('group,search');
-  expect(await run('FT.AGGREGATE orders *')).toMatch(/'FT.AGGREGATE' is unsupported/);
+  expect(await run('FT.SPELLCHECK orders a')).toMatch(/'FT.SPELLCHECK' is unsupported/);
 });
 
 // This turns on access control, so it comes last.
@@ -170,4 +208,16 @@ it("confines a user to the indexes of the user's own keys", async () => {
   const own = ['FT.CREATE users PREFIX 1 user: SCHEMA name TAG', 'FT._LIST', 'FT.SEARCH users *'];
   expect(await ann.all(...own)).toEqual(['+OK', ['users'], [0]]);
   expect(String(await admin.run('ACL LOG'))).toContain('count,3,reason,key');
+
+  const openCursor = async ({ run }: typeof ann) =>
+    ((await run('FT.AGGREGATE users * WITHCURSOR COUNT 1')) as Plain[])[1];
+  for (const line of ['FT.AGGREGATE orders *', 'FT.TAGVALS orders status'])
+    expect(await ann.run(line)).toMatch(/^-NOPERM/);
+  await admin.run('HSET user:1 name Ann');
+  expect(await ann.run(`FT.CURSOR READ users ${await openCursor(admin)}`)).toMatch(
+    /^-Cursor not found/,
+  );
+  const cursor = await openCursor(ann);
+  await admin.run('ACL SETUSER ann resetkeys ~other:*');
+  expect(await ann.run(`FT.CURSOR READ users ${cursor}`)).toMatch(/^-NOPERM/);
 });

@@ -25,7 +25,13 @@ type ValueOf<Op extends IndexOperation> = Extract<
 >['value'];
 
 /** What a client's request passes on to its operations. */
-type ReadSettings = Omit<Routed, 'work' | 'requestId'>;
+export type ReadSettings = Omit<Routed, 'work' | 'requestId'>;
+
+/** An index, and the revision of the catalog that lists it. */
+export interface Target {
+  readonly index: IndexDefinition;
+  readonly catalogRevision: number;
+}
 
 /** Why the sender must start over: the catalog has changed, or the shards have. */
 export type Restart = 'stale-catalog' | 'resharded';

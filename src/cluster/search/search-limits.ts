@@ -37,7 +37,11 @@ const TOO_MANY = new RkvError(
 const ADVICE = 'narrow the query, lower LIMIT, or ask for fewer fields or groups';
 
 /** Applies a query's TIMEOUT. It can raise the node's default, but not a deadline that the client has set. */
-export function withTimeout(routed: Routed, timeoutMs: number | null, now: MonoMs): Routed {
+export function withTimeout<T extends Settings>(
+  routed: T,
+  timeoutMs: number | null,
+  now: MonoMs,
+): T {
   if (timeoutMs === null) return routed;
   const client = routed.requester;
   const latest = Math.max(routed.deadline, isPatient(client) ? now + MAX_SEARCH_TIMEOUT_MS : 0);

@@ -11,8 +11,7 @@ import { sumStatistics } from '../../kv/search/query/scores.js';
 import type { Query, Search, SearchResult, TextStatistics } from '../../kv/search/types.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { Routing } from '../router/routing-table.js';
-import type { Routed } from '../router/types.js';
-import { type IndexReader, isRestart, type Restart } from './index-reader.js';
+import { type IndexReader, isRestart, type ReadSettings, type Restart } from './index-reader.js';
 
 interface RoundDeps {
   readonly reader: IndexReader;
@@ -46,7 +45,7 @@ export async function readStatistics(
   { reader, routing }: Omit<RoundDeps, 'scheduler'>,
   request: Request,
   query: Query,
-  settings: Routed,
+  settings: ReadSettings,
 ): Promise<TextStatistics | null | Restart> {
   if (routing.firstBuckets().length === 1 || !hasScoredTerms(query)) return null;
   const parts = await reader.readAll<OperationOf<'index-statistics'>>(
@@ -65,7 +64,7 @@ export async function runSearch(
   deps: RoundDeps,
   request: Request,
   search: Search,
-  settings: Routed,
+  settings: ReadSettings,
   hold: (bytes: number) => void,
 ): Promise<Reply | Restart> {
   const { reader, routing, scheduler } = deps;

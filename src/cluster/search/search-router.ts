@@ -13,7 +13,7 @@ import {
   INDEX_EDITS_CLUSTER_VERSION,
   SEARCH_CLUSTER_VERSION,
 } from '../../api/cluster-versions.js';
-import { errorReply, OK, type Reply, setReply } from '../../api/reply.js';
+import { type ErrorReply, errorReply, OK, type Reply, setReply } from '../../api/reply.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import type { IndexStats } from '../../api/search.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
@@ -39,6 +39,7 @@ import {
   isImportBatch,
   type Request,
 } from '../../kv/request.js';
+import { parseCursorCommand } from '../../kv/search/aggregate/aggregate-args.js';
 import { type CatalogEntry, findEntry } from '../../kv/search/catalog-entry.js';
 import { schemaOf, servingSchemaOf } from '../../kv/search/language/definition.js';
 import { NEEDS_ADDED_FIELD } from '../../kv/search/language/fields.js';
@@ -48,14 +49,22 @@ import type { Schema, Search } from '../../kv/search/types.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';
+import { Aggregations } from './aggregations.js';
 import type { AlterFinisher } from './alter-index.js';
 import type { CatalogVersion } from './catalog-cache.js';
+import type { CursorDeps } from './cursors.js';
 import { dropIndex } from './drop-index.js';
-import { IndexReader, type IndexReaderDeps, isRestart, type Restart } from './index-reader.js';
+import {
+  IndexReader,
+  type IndexReaderDeps,
+  isRestart,
+  type Restart,
+  type Target,
+} from './index-reader.js';
 import { SearchLimits, withTimeout } from './search-limits.js';
 import { runSearch } from './search-rounds.js';
 
-interface Deps extends IndexReaderDeps {
+interface Deps extends IndexReaderDeps, Pick<CursorDeps, 'messenger' | 'random'> {
   readonly router: Router;
   readonly scheduler: StepRunner;
   readonly memory: MemoryBudget;
@@ -64,12 +73,6 @@ interface Deps extends IndexReaderDeps {
   readonly options: { readonly searchDefaultDialect: number };
   /** Called after this node has changed the catalog. */
   readonly onCatalogChanged: () => void;
-}
-
-/** An index, and the revision of the catalog that lists it. */
-interface Target {
-  readonly index: IndexDefinition;
-  readonly catalogRevision: number;
 }
 
 /** Sends a query that has been checked to the shards. */
@@ -94,7 +97,7 @@ function usesCatalog(request: Request): boolean {
 }
 
 /** Redis has a different text for each command, and clients compare them. */
-const unknownIndex = (command: string, name: ByteKey): Reply =>
+const unknownIndex = (command: string, name: ByteKey): ErrorReply =>
   errorReply(
     'NOT_FOUND',
     command === 'ft.info' ? 'Unknown index name' : `${name.slice(0, 128)}: no such index`,
@@ -117,6 +120,18 @@ function authorize(
   accesses.push(...indexAccesses(prefixes, mode === 'read' ? 'read' : 'write'));
   if (mode === 'delete') accesses.push(run(REDIS.del), ...indexAccesses(prefixes, 'write'));
   return authority.check(accesses);
+}
+
+/** Returns the index that a command may read, or else the command's error. */
+function findReadable(
+  routed: Routed,
+  command: CommandRequest,
+  name: ByteKey,
+  entries: CatalogVersion['entries'],
+): CatalogEntry | ErrorReply | RkvError {
+  const entry = findEntry(entries, name);
+  if (entry === undefined) return unknownIndex(command.name, name);
+  return authorize(routed, command, entry.definition, 'read') ?? entry;
 }
 
 /**
@@ -150,11 +165,13 @@ export class SearchRouter implements Router {
   readonly #deps: Deps;
   readonly #reader: IndexReader;
   readonly #limits: SearchLimits;
+  readonly #aggregations: Aggregations;
 
   constructor(deps: Deps) {
     this.#deps = deps;
     this.#reader = new IndexReader(deps);
     this.#limits = new SearchLimits(deps.routing.clock, deps.memory);
+    this.#aggregations = new Aggregations({ ...deps, reader: this.#reader, limits: this.#limits });
   }
 
   execute(routed: Routed, done: (response: RoutedResponse) => void): void {
@@ -176,8 +193,12 @@ export class SearchRouter implements Router {
     }
     switch (work.name) {
       case 'ft.search':
+      case 'ft.aggregate':
+      case 'ft.tagvals':
       case 'ft.info':
         return await this.#query(routed, work);
+      case 'ft.cursor':
+        return await this.#cursor(routed, work);
       case 'ft._list':
         return this.#list(routed, work);
       case 'ft.dropindex':
@@ -283,7 +304,7 @@ export class SearchRouter implements Router {
   }
 
   /**
-   * Runs FT.SEARCH or FT.INFO. The first try uses this node's cached catalog, which may be outdated:
+   * Runs a command that reads an index. The first try uses this node's cached catalog, which may be outdated:
    * another node may have just created the index, or replaced it with one that has other fields. So an
    * error such as "no such index" is returned only if it recurs with a freshly fetched catalog.
    */
@@ -313,17 +334,28 @@ export class SearchRouter implements Router {
     }
   }
 
+  /** A cursor may answer without asking a shard, so it cannot rely on one to refuse an outdated catalog. */
+  async #cursor(routed: Routed, command: CommandRequest): Promise<RoutedResponse> {
+    const call = parseCursorCommand(command.args);
+    for (;;) {
+      const { entries, revision } = await this.#deps.catalog.fetch(routed);
+      const entry = findReadable(routed, command, indexName(command.args.slice(1)), entries);
+      if ('code' in entry) return entry;
+      const indexIds = [entry.definition.id, (entry.serving ?? entry.definition).id];
+      const result = await this.#aggregations.cursor(call, indexIds, revision, routed);
+      if (!isRestart(result)) return result;
+      await this.#reader.pause(routed);
+    }
+  }
+
   /** Looks up the index, and authorizes and parses the command. Returns the query, or its error. */
   #prepare(
     routed: Routed,
     command: CommandRequest,
     { entries, revision: catalogRevision }: CatalogVersion,
   ): Query | RoutedResponse {
-    const name = indexName(command.args);
-    const entry = findEntry(entries, name);
-    if (entry === undefined) return unknownIndex(command.name, name);
-    const denial = authorize(routed, command, entry.definition, 'read');
-    if (denial !== null) return denial;
+    const entry = findReadable(routed, command, indexName(command.args), entries);
+    if ('code' in entry) return entry;
     if (command.name === 'ft.info')
       return (settings) => this.#info(settings, entry, catalogRevision);
     const args = command.args.slice(1);
@@ -331,6 +363,10 @@ export class SearchRouter implements Router {
     try {
       return withDefinition(entry, (index, schema): Query => {
         const target = { index, catalogRevision };
+        if (command.name === 'ft.aggregate')
+          return this.#aggregations.aggregate(target, schema, args, dialect);
+        if (command.name === 'ft.tagvals')
+          return this.#aggregations.tagValues(target, schema, arg(args, 0));
         const search = parseSearch(schema, args, dialect);
         return (settings) => this.#search(settings, target, search, withDialect(args, dialect));
       });

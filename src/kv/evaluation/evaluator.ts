@@ -509,6 +509,8 @@ export class Evaluator {
       case 'watch-read':
       case 'search':
       case 'index-statistics':
+      case 'aggregate':
+      case 'tag-values':
       case 'index-info':
       case 'index-keys':
         return refused('NOT_ALLOWED');

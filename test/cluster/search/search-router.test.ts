@@ -65,10 +65,13 @@ function setup(memory = new MemoryBudget()) {
   };
   const version = { known: () => state.version, fetch: async () => state.version };
   const define = () => async (node: number, id: string) => void state.canceled.push([node, id]);
+  const messenger = { node: nodeId(1), define: define as Messenger['define'] };
   const router = new SearchRouter({
+    messenger,
+    random: () => 0,
     cancellation: new QueryCancellation({
       clock,
-      messenger: { node: nodeId(1), define: define as Messenger['define'] },
+      messenger,
       searchScheduler: { cancel: () => undefined },
       livePeers: () => [nodeId(2)],
     }),

@@ -1,7 +1,8 @@
 /** The values that expressions and reducers work on, with Redis's conversions between them. */
 
-import { type ByteKey, fromByteKey } from '../../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
 import { formatDouble } from '../../../common/double.js';
+import { mapKey } from '../../../common/map-key.js';
 import { parseDouble } from '../../encodings/strtod.js';
 
 /**
@@ -11,7 +12,7 @@ import { parseDouble } from '../../encodings/strtod.js';
 export type Numeric = number | bigint;
 export type Scalar = Numeric | ByteKey | null;
 /** Lists come from `split`, TOLIST and RANDOM_SAMPLE. */
-export type Value = Scalar | readonly Scalar[];
+export type Value = Scalar | readonly Value[];
 
 /** The values of a document or group, by slot. A property that it lacks is undefined. */
 export type Row = (Value | undefined)[];
@@ -19,8 +20,7 @@ export type Row = (Value | undefined)[];
 export const isNumeric = (value: Value | undefined): value is Numeric =>
   typeof value === 'number' || typeof value === 'bigint';
 
-export const isList = (value: Value | undefined): value is readonly Scalar[] =>
-  Array.isArray(value);
+export const isList = (value: Value | undefined): value is readonly Value[] => Array.isArray(value);
 
 /** Zero, null, the empty string and the empty list are false. */
 export function isTrue(value: Value): boolean {
@@ -88,6 +88,23 @@ export function compareValues(
   }
   return direction * (a.length - b.length);
 }
+
+/** Returns a key for a `Map`, which two values share only if they are equal. */
+export function identityOf(value: Value): Scalar {
+  if (!isList(value)) return typeof value === 'string' ? mapKey(value) : value;
+  // These marks are not Latin-1, so no string has them.
+  let text = '\u0101';
+  for (const element of value)
+    text += `${typeof element === 'string' ? '\u0102' : '\u0103'}${identityOf(element)}`;
+  return mapKey(`${text}\u0104`);
+}
+
+/** V8 copies a shorter substring anyway. */
+const MIN_SLICE_LENGTH = 13;
+
+/** Copies a substring, which would keep all of its original in memory. */
+export const detached = (text: ByteKey): ByteKey =>
+  text.length < MIN_SLICE_LENGTH ? text : toByteKey(fromByteKey(text));
 
 const VALUE_OVERHEAD_BYTES = 24;
 

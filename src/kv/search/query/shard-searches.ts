@@ -25,6 +25,10 @@ import {
 import { toKeyId } from '../../participant/intent.js';
 import { coveredBuckets } from '../../request.js';
 import { MOVED, NEEDS_TIME } from '../../scan.js';
+import { parseAggregation } from '../aggregate/aggregate-args.js';
+import { executeAggregation } from '../aggregate/collectors.js';
+import type { Aggregation } from '../aggregate/plan.js';
+import { findTagField, listTags } from '../aggregate/tag-values.js';
 import { CATALOG_KEY } from '../catalog.js';
 import { schemaOf } from '../language/definition.js';
 import { parseSearch } from '../language/search-args.js';
@@ -62,6 +66,12 @@ const NO_SPACE = 'the index is incomplete, and needs more free disk space to con
 const answer = (operation: IndexOperation, outcome: IndexOutcome<unknown>): ReadResult =>
   completed(operation, outcome as OperationResults['search']);
 
+function parseArguments(operation: IndexOperation): Search | Aggregation | null {
+  if (!('args' in operation)) return null;
+  const parse = operation.kind === 'aggregate' ? parseAggregation : parseSearch;
+  return parse(schemaOf(operation.index), operation.args);
+}
+
 export class ShardSearches {
   readonly #indexes: IndexStore;
   readonly #clock: Clock;
@@ -91,7 +101,7 @@ export class ShardSearches {
       const refusal =
         contains(buckets, CATALOG_KEY.bucket) && (await checkCatalog(shard, operation));
       if (refusal) return refusal;
-      const search = 'args' in operation ? parseSearch(schemaOf(index), operation.args) : null;
+      const search = parseArguments(operation);
       const now = this.#clock.monotonic();
       const restMs = (time.deadline ?? Infinity) - now;
       const allowedMs = isInfo
@@ -114,7 +124,7 @@ export class ShardSearches {
   async #readView(
     shard: AppliedState,
     operation: IndexOperation,
-    search: Search | null,
+    search: Search | Aggregation | null,
     time: ReadTime,
     budget: SearchBudget,
   ): Promise<ReadResult> {
@@ -169,16 +179,32 @@ export class ShardSearches {
   async #evaluate(
     state: ShardState,
     operation: IndexOperation,
-    search: Search | null,
+    search: Search | Aggregation | null,
     source: ShardIndexSource,
   ) {
     const { index, buckets } = operation;
     const schema = schemaOf(index);
     switch (operation.kind) {
       case 'search':
-        return executeSearch(source, schema, search!, operation.window, operation.statistics);
+        return executeSearch(
+          source,
+          schema,
+          search as Search,
+          operation.window,
+          operation.statistics,
+        );
       case 'index-statistics':
-        return readStatistics(source, schema, search!);
+        return readStatistics(source, schema, search as Search);
+      case 'aggregate':
+        return executeAggregation(
+          source,
+          schema,
+          search as Aggregation,
+          operation,
+          operation.statistics,
+        );
+      case 'tag-values':
+        return listTags(source, schema, findTagField(schema, operation.attribute));
       case 'index-info': {
         const runs = await source.runsWithExpired(new Set());
         const counts = await perform(source.budget, countDocuments(runs));

@@ -39,9 +39,9 @@ interface Scope {
 type Evaluate = (row: Readonly<Row>) => Value;
 
 /** One evaluation cannot be suspended. This many units take about 20 ms at worst. */
-const MAX_UNITS = 4 * 1024 * 1024;
+export const MAX_EVALUATION_UNITS = 4 * 1024 * 1024;
 const TOO_COSTLY = new CommandError(
-  `ERR the expression exceeds the limit of ${MAX_UNITS} bytes processed for one row`,
+  `ERR the expression exceeds the limit of ${MAX_EVALUATION_UNITS} bytes processed for one row`,
   'LIMIT',
 );
 const NODE_UNITS = ITEM_UNITS / 4;
@@ -124,7 +124,7 @@ export class Expression {
 
   readonly #charge: Charge = (units) => {
     this.#units += units;
-    if (this.#units > MAX_UNITS) throw TOO_COSTLY;
+    if (this.#units > MAX_EVALUATION_UNITS) throw TOO_COSTLY;
   };
 
   #compile(node: SyntaxNode): Evaluate {

@@ -5,7 +5,7 @@ import { distance, type Point } from '../../../encodings/geohash.js';
 import { CommandError } from '../../../handler/errors.js';
 import { excerpt } from '../../language/arg-cursor.js';
 import { ITEM_UNITS } from '../../work.js';
-import { formatNumber, isNumeric, toNumber, toNumeric, type Value } from '../values.js';
+import { detached, formatNumber, isNumeric, toNumber, toNumeric, type Value } from '../values.js';
 import { DATE_PARTS, formatTime, ISO_FORMAT, parseTime } from './dates.js';
 
 /** Counts work beyond one pass over the arguments. It throws if an evaluation has done too much. */
@@ -59,7 +59,7 @@ function changeCase(method: 'toLowerCase' | 'toUpperCase'): FunctionSpec {
 const substring: Call = (args) => {
   const rest = stringArg('substr', args, 0).slice(integerArg('substr', args, 1));
   const length = integerArg('substr', args, 2);
-  return length === -1 ? rest : rest.slice(0, length);
+  return detached(length === -1 ? rest : rest.slice(0, length));
 };
 
 const toText = (value: Value): ByteKey =>
@@ -92,7 +92,7 @@ const split: Call = (args, charge) => {
     while (from < end && trimmed.includes(text[end - 1]!)) end--;
     if (from < end) {
       charge(ITEM_UNITS);
-      parts.push(text.slice(from, end));
+      parts.push(detached(text.slice(from, end)));
     }
   }
   return parts;

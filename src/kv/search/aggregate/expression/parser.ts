@@ -5,9 +5,9 @@ import { CommandError } from '../../../handler/errors.js';
 import { excerpt } from '../../language/arg-cursor.js';
 import { type Scalar, toNumeric } from '../values.js';
 
-const MAX_EXPRESSION_BYTES = 16 * 1024;
+export const MAX_EXPRESSION_BYTES = 32 * 1024;
 /** A chain such as `1+1+1` is as deep as it is long, so this limit also bounds recursion. */
-const MAX_TOKENS = 1024;
+const MAX_TOKENS = 4096;
 const MAX_NESTING = 64;
 
 // biome-ignore format: one level per line
