@@ -4,17 +4,25 @@
  * - A shard's answer must be exactly that of one instant between its request and its response.
  * - In the client's reply, each key must be as it was at some time during the query. This covers what
  *   the router does: it must ask every shard, in a linearizable way, about the current definition.
+ *
+ * aggregations.ts has the check of FT.AGGREGATE and FT.TAGVALS.
  */
 
 import type { ByteKey } from '../../../src/common/bytes.js';
 import type { ReadResult } from '../../../src/kv/evaluation/shard-source.js';
-import type { OperationOf, OperationResults } from '../../../src/kv/operation.js';
+import {
+  type IndexOperation,
+  isIndexOperation,
+  type OperationOf,
+  type OperationResults,
+} from '../../../src/kv/operation.js';
 import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { GroupId, NodeId } from '../../../src/shard/ids.js';
 import { BUCKETS } from '../../../src/shard/slot.js';
 import type { Plain } from '../../redis/support/resp-client.js';
 import type { Cluster } from '../cluster.js';
 import type { Applied } from '../node/observer.js';
+import type { Aggregation } from '../search/aggregations.js';
 import { type Instant, KeyHistories } from '../search/history.js';
 import {
   type Answer,
@@ -30,6 +38,7 @@ import {
   shardAnswerProblem,
 } from '../search/model.js';
 import { toText } from '../workload/operation.js';
+import { aggregationProblem, type Part } from './aggregations.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 /** How far cluster time may be from the true time. No clock is faulty in a run with searches. */
@@ -46,7 +55,14 @@ interface Moment {
 type IndexRead = OperationOf<'search'> | OperationOf<'index-info'>;
 
 const argumentsText = (args: readonly (Search['args'][number] | Uint8Array)[]): string =>
-  args.map((arg) => (typeof arg === 'object' ? toText(arg) : arg)).join(' ');
+  args.map((arg) => toText(typeof arg === 'object' ? arg : Buffer.from(String(arg)))).join(' ');
+
+/** Tells the rounds of an aggregation from those of others. FT.TAGVALS has no ID. */
+const aggregationId = (args: Search['args']): string | undefined =>
+  /PARAMS 4 id (\d+)/.exec(argumentsText(args))?.[1];
+
+export const isTransient = (reply: Plain | undefined): boolean =>
+  isError(reply) && TRANSIENT.test(reply);
 
 export const isError = (reply: Plain | undefined): reply is string =>
   typeof reply === 'string' && reply.startsWith('-');
@@ -74,6 +90,8 @@ export class Searches implements Invariant {
   readonly #cluster: () => Cluster;
   /** By `argumentsText`. */
   readonly #searches = new Map<string, Search>();
+  /** The aggregations that wait for a reply. */
+  readonly #running = new Set<{ readonly id: string | undefined; readonly parts: Part[] }>();
   /** The checks of shards' answers, which must wait until the transactions have been resolved. */
   readonly #deferred: (() => void)[] = [];
 
@@ -88,7 +106,7 @@ export class Searches implements Invariant {
   onOpened(node: NodeId, group: GroupId, machine: StateMachine): void {
     const read = machine.read.bind(machine);
     machine.read = (work, time) => {
-      if (work.kind !== 'search' && work.kind !== 'index-info') return read(work, time);
+      if (!isIndexOperation(work) || work.kind === 'index-keys') return read(work, time);
       const first = machine.state.descriptor.applied.index;
       const hadLocks = machine.locks.all().length > 0;
       const onResult = (result: ReadResult): ReadResult => {
@@ -105,12 +123,20 @@ export class Searches implements Invariant {
         if (hadLocks) coverage.hit('search: among locks');
         if (instants.length > 1) coverage.hit('search: during writes');
         const where = `at ${timeline.now} ms, node ${node}, group ${group}, from entry ${first}`;
-        this.#deferred.push(() => this.#checkShard(where, work, instants, answer));
+        if (work.kind === 'search' || work.kind === 'index-info')
+          this.#deferred.push(() => this.#checkShard(where, work, instants, answer));
+        else this.#addPart(work, instants);
         return result;
       };
       const result = read(work, time);
       return result instanceof Promise ? result.then(onResult) : onResult(result);
     };
+  }
+
+  #addPart(work: IndexOperation, instants: readonly Instant[]): void {
+    const id = 'args' in work ? (aggregationId(work.args) ?? 'of a search or cursor') : undefined;
+    for (const running of this.#running)
+      if (running.id === id) running.parts.push({ work, instants });
   }
 
   /** Checks the shards' answers so far. Call when no transaction is unresolved. */
@@ -148,7 +174,7 @@ export class Searches implements Invariant {
       key,
       content: contentOf(index, fields.map(toText)),
     }));
-    return shardAnswerProblem(search, matches, { total: answer.value.total, hits });
+    return shardAnswerProblem(search, matches, work.window, { total: answer.value.total, hits });
   }
 
   /** Like DBSIZE, FT.INFO counts expired keys until they are purged. */
@@ -178,7 +204,7 @@ export class Searches implements Invariant {
     const start = this.#now();
     return (reply) => {
       const { coverage, timeline } = this.#cluster();
-      if (isError(reply) && TRANSIENT.test(reply)) return coverage.hit('query: unavailable');
+      if (isTransient(reply)) return coverage.hit('query: unavailable');
       coverage.hit(isError(reply) ? 'query: no such index' : 'query: answered');
       this.checks++;
       const end = this.#now();
@@ -194,6 +220,37 @@ export class Searches implements Invariant {
       assertInvariant(this.name, problems.includes(null), () => {
         const query = search === null ? 'FT.INFO' : JSON.stringify(argumentsText(search.args));
         return `the reply at ${timeline.now} ms to ${name} ${query}: ${[...new Set(problems)].join('; or ')}`;
+      });
+    };
+  }
+
+  /** Like `begin`. Call the result with undefined if there is no reply. */
+  beginAggregation(name: string, aggregation: Aggregation): (reply: Plain | undefined) => void {
+    const running = { id: aggregationId(aggregation.args), parts: [] };
+    this.#running.add(running);
+    const { position, time } = this.#now();
+    const start = { position, time: time - CLOCK_ERROR_MS };
+    return (reply) => {
+      this.#running.delete(running);
+      if (reply === undefined || isTransient(reply)) return;
+      const { history } = this;
+      const catalogs = history.catalogs(position, history.position);
+      const query = `${aggregation.command} ${name} ${JSON.stringify(argumentsText(aggregation.args))}`;
+      const where = `the reply at ${this.#cluster().timeline.now} ms to ${query}`;
+      this.#deferred.push(() => {
+        this.checks++;
+        const problems = catalogs.map((catalog) => {
+          const definition = catalog.find((each) => each.name === name);
+          if (isError(reply))
+            return definition === undefined && NO_INDEX.test(reply) ? null : reply;
+          if (definition === undefined) return 'the index does not exist';
+          return aggregationProblem(history, definition, aggregation, reply, running.parts, start);
+        });
+        assertInvariant(
+          this.name,
+          problems.includes(null),
+          () => `${where}: ${[...new Set(problems)].join('; or ')}`,
+        );
       });
     };
   }

@@ -6,16 +6,19 @@ import type { RespServerOptions } from '../../../src/redis/types.js';
 import { type Argument, encodeCommand } from '../../redis/support/encode-command.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';
 import type { Cluster } from '../cluster.js';
-import type { Searches } from '../invariants/searches.js';
+import { isError, isTransient, type Searches } from '../invariants/searches.js';
 import { openRedisPort, type RedisPort } from '../node/redis-port.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Search } from './model.js';
+import type { Aggregation } from './aggregations.js';
+import { type Filter, type Search, searchAll } from './model.js';
 
 export type Command = readonly Argument[];
 
 /** Longer than a request's deadline. */
 const TIMEOUT_MS = 12_000;
 const POLL_MS = 200;
+const MAX_CURSOR_FAILURES = 3;
+const CURSOR_GONE = /^-(Cursor not found|ERR the cursor has lost rows)/;
 
 export class SearchClient {
   readonly #cluster: Cluster;
@@ -85,5 +88,62 @@ export class SearchClient {
     const [reply] = (await this.send(node, [command], read)) ?? [];
     if (reply !== undefined) this.#cluster.guard(() => onReply(reply));
     return reply;
+  }
+
+  async aggregate(
+    node: SimNode,
+    name: string,
+    aggregation: Aggregation,
+    read?: ReadMode,
+  ): Promise<void> {
+    const onReply = this.#searches.beginAggregation(name, aggregation);
+    const [reply] =
+      (await this.send(node, [[aggregation.command, name, ...aggregation.args]], read)) ?? [];
+    onReply(reply);
+  }
+
+  /**
+   * Reads all matches through a cursor, and reports them like the reply of a search. It repeats a read
+   * after a retryable error, which must therefore have skipped no row.
+   *
+   * @param nextNode - Picks the node for each command.
+   */
+  async readCursor(
+    nextNode: () => SimNode,
+    name: string,
+    filter: Filter,
+    count: number,
+  ): Promise<void> {
+    const onReply = this.#searches.begin(name, searchAll(filter));
+    const load = ['LOAD', 1, '@__key', 'LOAD', '*'];
+    let command: Command = [
+      'FT.AGGREGATE',
+      name,
+      filter.text,
+      ...load,
+      'DIALECT',
+      2,
+      'WITHCURSOR',
+      'COUNT',
+      count,
+    ];
+    const hits: Plain[] = [];
+    for (let failures = 0; failures < MAX_CURSOR_FAILURES; ) {
+      const [reply] = (await this.send(nextNode(), [command])) ?? [];
+      if (isTransient(reply)) {
+        failures++;
+        continue;
+      }
+      // A cursor ends with its node or its index.
+      if (reply === undefined || (isError(reply) && CURSOR_GONE.test(reply))) return;
+      if (isError(reply)) return this.#cluster.guard(() => onReply(reply));
+      const [[, ...rows], id] = reply as [string[][], number];
+      for (const [, key, ...fields] of rows) hits.push(key!, fields);
+      if (id === 0) {
+        this.#cluster.coverage.hit(`query: cursor ${failures > 0 ? 'retried' : 'read'}`);
+        return this.#cluster.guard(() => onReply([hits.length / 2, ...hits]));
+      }
+      command = ['FT.CURSOR', 'READ', name, id];
+    }
   }
 }

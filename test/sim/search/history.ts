@@ -128,6 +128,15 @@ export class KeyHistories implements Watcher {
       });
   }
 
+  /** Whether a key in these buckets has changed after one position, and up to another. */
+  hasChanged(buckets: BucketRange, after: number, upTo: number): boolean {
+    return [...this.#keys.values()].some(
+      ({ ref, versions }) =>
+        contains(buckets, ref.bucket) &&
+        versions.some(({ position }) => position > after && position <= upTo),
+    );
+  }
+
   /** The names of all keys that have ever existed. */
   names(): ByteKey[] {
     return [...this.#keys.keys()].filter((key) => key !== CATALOG_KEY.key);

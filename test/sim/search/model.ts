@@ -6,6 +6,7 @@
 
 import type { ByteKey } from '../../../src/common/bytes.js';
 import { HASH, JSON_DOCUMENT } from '../../../src/kv/handler/txn.js';
+import type { Window } from '../../../src/kv/search/types.js';
 import { decodeMember, EXPIRY_INDEX_FROM } from '../../../src/kv/types/element-names.js';
 import { decodeField } from '../../../src/kv/types/hash.js';
 import type { BackupKey } from '../../../src/rpc/codec/backup-chunk.js';
@@ -14,7 +15,9 @@ import { toText } from '../workload/operation.js';
 import type { Rng } from '../world/rng.js';
 
 export const TAGS = ['red', 'green', 'blue', 'gray'];
-export const WORDS = ['fox', 'fog', 'owl', 'elk', 'yak'];
+export const WORDS = ['fox', 'fog', 'owl', 'elk', 'ñu'];
+/** Each of these ends a word. */
+const SEPARATORS = [' ', ' ', ', ', '’', '—', '\u00a0'];
 /** Numbers, longitudes and the elements of vectors are integers below this. */
 export const VALUES = 8;
 /** One degree of longitude on the equator, roughly. */
@@ -61,11 +64,41 @@ export interface Document {
   readonly tags?: readonly string[] | undefined;
   readonly n?: number | undefined;
   readonly bad?: string | undefined;
-  readonly text?: string | undefined;
+  /** UTF-8 bytes. */
+  readonly text?: ByteKey | undefined;
   readonly place?: string | undefined;
   readonly vector?: readonly number[] | undefined;
   /** The whole value, as `contentOf` gives it for a hit. */
   readonly content: string;
+}
+
+/** Returns a word in either case, and with its accent composed or not. */
+const spell = (rng: Rng, word: string): string =>
+  rng.pick([word, word.toUpperCase()]).normalize(rng.pick(['NFC', 'NFD']));
+
+export function wordsOf({ text = '' }: Document): string[] {
+  const decoded = Buffer.from(text, 'latin1').toString();
+  return (
+    decoded
+      .normalize()
+      .toLowerCase()
+      .match(/\p{L}+/gu) ?? []
+  );
+}
+
+/** Some of the fields of a document. */
+export function randomFields(
+  rng: Rng,
+): [name: string, value: string | number | string[] | number[]][] {
+  const words = [rng.pick(WORDS), ...rng.subset(WORDS, 400)];
+  const all = {
+    tags: [rng.pick(TAGS), ...rng.subset(TAGS, 200)],
+    n: rng.below(VALUES),
+    text: words.map((word) => spell(rng, word)).join(rng.pick(SEPARATORS)),
+    place: `${rng.below(VALUES)},0`,
+    vector: [rng.below(VALUES), rng.below(VALUES)],
+  };
+  return rng.subset(Object.entries(all), 650);
 }
 
 /** A canonical form of a hit's names and values. Omits what a search adds to the document. */
@@ -88,6 +121,7 @@ export function documentOf(index: Index, value: BackupKey | null, time: number):
   if ((value.expiresAt ?? Infinity) <= time) return null;
   if (index.on === 'JSON') {
     const content = toText(value.elements[0]!.value);
+    // Like the fields of a hash, its strings stay bytes.
     return { ...JSON.parse(content), content };
   }
   const live = hashFields(value).filter(({ expiresAt }) => (expiresAt ?? Infinity) > time);
@@ -126,7 +160,7 @@ export interface Search {
   /** The arguments of FT.SEARCH after the name. */
   readonly args: readonly Argument[];
   readonly filter: Filter;
-  /** Hits are in ascending order of this. Null if they are ordered by score, which is not modeled. */
+  /** Hits are in ascending order of this. Null if they are ordered by score, which an aggregation checks. */
   readonly rank: ((document: Document) => number) | null;
   /** The `k` of KNN, or Infinity. */
   readonly k: number;
@@ -159,12 +193,12 @@ export const isMatch = ({ filter, k }: Search, document: Document | null): docum
   (k === Infinity || document.vector !== undefined) &&
   filter.matches(document);
 
-function randomFilter(rng: Rng, depth: number): Filter {
+export function randomFilter(rng: Rng, depth: number): Filter {
   const [low, width] = [rng.below(VALUES), rng.below(VALUES / 2)];
   const [word, next] = [rng.pick(WORDS), rng.pick(WORDS)];
   const containing = (text: string, part: string): Filter => ({
     text: `@text:${text}`,
-    matches: (document) => ` ${document.text ?? ''}`.includes(` ${part}`),
+    matches: (document) => ` ${wordsOf(document).join(' ')}`.includes(` ${part}`),
   });
   const combine = (operator: string, method: 'every' | 'some'): Filter => {
     const parts = [randomFilter(rng, depth - 1), randomFilter(rng, depth - 1)];
@@ -183,7 +217,7 @@ function randomFilter(rng: Rng, depth: number): Filter {
     () => ({ text: `@n:[(${low} +inf]`, matches: ({ n }) => n! > low }),
     () =>
       rng.pick([
-        containing(word, word),
+        containing(spell(rng, word), word),
         containing('fo*', 'fo'),
         containing(`"${word} ${next}"`, `${word} ${next}`),
       ]),
@@ -236,30 +270,34 @@ export interface Answer {
 }
 
 /**
- * Compares one shard's answer with a full scan. Hits of equal rank may be in any order.
+ * Compares one shard's answer with a full scan.
  *
  * @param matches - The documents that satisfy `isMatch`.
+ * @param window - The ranks that the shard was asked for.
  * @returns The first difference, or null.
  */
 export function shardAnswerProblem(
-  search: Search,
+  { rank, k, hasContent }: Search,
   matches: ReadonlyMap<ByteKey, Document>,
+  { from, to, stride, withContent }: Window,
   { total, hits }: Answer,
 ): string | null {
-  const keys = new Set(hits.map(({ key }) => key));
-  if (keys.size < hits.length) return 'a key is returned twice';
+  const keys = hits.map(({ key }) => key);
+  if (new Set(keys).size < hits.length) return 'a key is returned twice';
   for (const { key, content } of hits) {
     const expected = matches.get(key)?.content;
     if (expected === undefined) return `${key} does not match: ${content}`;
-    if (search.hasContent && content !== expected) return `${key} is ${expected}, not ${content}`;
+    if (hasContent && withContent && content !== expected)
+      return `${key} is ${expected}, not ${content}`;
   }
-  const missing = [...matches.keys()].filter((key) => !keys.has(key));
-  const count = Math.min(matches.size, search.k);
-  if (total !== count) return `the total is ${total} instead of ${count}, without ${missing}`;
-  if (hits.length < Math.min(count, search.offset + search.limit)) return `it lacks ${missing}`;
-  const { rank } = search;
-  if (rank === null) return null;
-  const worst = Math.max(...hits.map(({ key }) => rank(matches.get(key)!)));
-  const better = missing.find((key) => rank(matches.get(key)!) < worst);
-  return better === undefined ? null : `it lacks ${better}, which outranks a hit`;
+  const rankOf = (key: ByteKey): number => rank?.(matches.get(key)!) ?? 0;
+  // The sort is stable, so the key breaks ties.
+  const ranked = [...matches.keys()]
+    .sort()
+    .sort((a, b) => rankOf(a) - rankOf(b) || 0)
+    .slice(0, k);
+  if (total !== ranked.length) return `the total is ${total} for ${ranked}`;
+  const expected = ranked.slice(from, to).filter((_, i) => i % stride === 0);
+  const isRight = rank === null ? keys.length === expected.length : `${keys}` === `${expected}`;
+  return isRight ? null : `the hits are ${keys} instead of ${expected}`;
 }

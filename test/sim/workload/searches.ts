@@ -6,17 +6,20 @@ import type { Plain } from '../../redis/support/resp-client.js';
 import type { Cluster } from '../cluster.js';
 import { answerOf, isError, type Searches } from '../invariants/searches.js';
 import { type SearchesAfterWrites, TWIN } from '../invariants/searches-after-writes.js';
+import { randomAggregation } from '../search/aggregations.js';
 import { type Command, SearchClient } from '../search/client.js';
 import {
   createCommand,
+  EVERYTHING,
   encodeVector,
   type Index,
+  randomFields,
+  randomFilter,
   randomSearch,
   type Search,
   searchAll,
   TAGS,
   VALUES,
-  WORDS,
 } from '../search/model.js';
 import type { Rng } from '../world/rng.js';
 
@@ -87,6 +90,7 @@ export class SearchWorkload {
     for (let i = 0; i < WRITERS; i++) this.#repeat(thinkMs, () => this.#send(rng.pick(writes)()));
     for (let i = 0; i < READERS; i++)
       this.#repeat(thinkMs, () => this.#query(rng.pick(NAMES), this.#randomQuery()));
+    this.#repeat(thinkMs, () => this.#aggregate());
     this.#repeat(2 * thinkMs, () => this.#increment());
     this.#repeat(2 * thinkMs, () => this.#increment().then(() => this.#readCounters()));
     this.#repeat(700, () => this.#createMissing());
@@ -148,6 +152,24 @@ export class SearchWorkload {
   #query(name: string, search: Search | null): Promise<Plain | undefined> {
     const rng = this.#rng;
     return this.#client.query(rng.pick(this.#cluster.nodes), name, search, rng.pick(READ_MODES));
+  }
+
+  #aggregate(): Promise<void> {
+    const rng = this.#rng;
+    const [name, node] = [rng.pick(NAMES), () => rng.pick(this.#cluster.nodes)];
+    if (rng.below(8) > 0)
+      return this.#client.aggregate(
+        node(),
+        name,
+        randomAggregation(rng, this.#serial++),
+        rng.pick(READ_MODES),
+      );
+    return this.#client.readCursor(
+      node,
+      name,
+      rng.pick([EVERYTHING, randomFilter(rng, 1)]),
+      1 + rng.below(4),
+    );
   }
 
   #randomQuery(): Search | null {
@@ -223,14 +245,7 @@ export class SearchWorkload {
   /** Some of the fields, and a serial number, which tells the versions of a document apart. */
   #fields(): [name: string, value: string | number | string[] | number[]][] {
     const rng = this.#rng;
-    const all = {
-      tags: [rng.pick(TAGS), ...rng.subset(TAGS, 200)],
-      n: rng.below(VALUES),
-      text: [rng.pick(WORDS), ...rng.subset(WORDS, 400)].join(' '),
-      place: `${rng.below(VALUES)},0`,
-      vector: [rng.below(VALUES), rng.below(VALUES)],
-    };
-    const fields = rng.subset(Object.entries(all), 650);
+    const fields = randomFields(rng);
     if (rng.below(20) === 0) fields.push(['bad', 'unknown']);
     if (rng.below(6) === 0) fields.push(['padding', '.'.repeat(rng.below(1_500))]);
     return [...fields, ['serial', this.#serial++]];

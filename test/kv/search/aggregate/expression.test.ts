@@ -122,8 +122,8 @@ describe('an expression', () => {
   });
 
   it.each([
-    ['16384 bytes', `"${'a'.repeat(16_384)}"`],
-    ['1024 tokens', `1${'+1'.repeat(512)}`],
+    ['32768 bytes', `"${'a'.repeat(32_768)}"`],
+    ['4096 tokens', `1${'+1'.repeat(2048)}`],
     ['64 levels', `${'('.repeat(65)}1${')'.repeat(65)}`],
     ['64 levels', `${'!'.repeat(65)}1`],
     ['64 levels', `1${'^1'.repeat(65)}`],
@@ -131,6 +131,10 @@ describe('an expression', () => {
     ['bytes processed', `contains(@long, "${'a'.repeat(200)}")`],
   ])('is limited to %s', (limit, source) => {
     expect(() => evaluate(source)).toThrow(limit);
+  });
+
+  it('evaluates the longest chain that is allowed', () => {
+    expect(evaluate(`1${'+1'.repeat(2047)}`)).toBe(2048);
   });
 
   it.each(['2 ^ 0.5', 'log(2)', 'log2(3)', 'exp(1)', 'geodistance(1, 2, 3, 4)'])(
