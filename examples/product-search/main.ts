@@ -8,6 +8,7 @@ import { createClient } from 'redis';
 
 const INDEX = 'products';
 const PAGE_SIZE = 3;
+const PRICE_STEP = 100;
 
 const { REDIS_URL } = process.env;
 if (!REDIS_URL) {
@@ -60,8 +61,8 @@ interface Filters {
   readonly page?: number;
 }
 
-/** Finds products that are in stock. The best matches come first, unless they are sorted by price. */
-async function findProducts({ words = '', tag, maxPrice, cheapestFirst, page = 1 }: Filters) {
+/** Selects products that are in stock. */
+function toQuery({ words = '', tag, maxPrice }: Filters) {
   // The customer's input travels in parameters, where it cannot be taken for query syntax.
   const parameters: Record<string, string | number> = { maxPrice: maxPrice ?? '+inf' };
   const conditions = ['@stock:[1 +inf]', '@price:[0 $maxPrice]'];
@@ -73,7 +74,14 @@ async function findProducts({ words = '', tag, maxPrice, cheapestFirst, page = 1
     parameters.tag = tag;
     conditions.push('@tags:{$tag}');
   }
-  const { total, documents } = await redis.ft.search(INDEX, conditions.join(' '), {
+  return { query: conditions.join(' '), parameters };
+}
+
+/** The best matches come first, unless they are sorted by price. */
+async function findProducts(filters: Filters) {
+  const { cheapestFirst, page = 1 } = filters;
+  const { query, parameters } = toQuery(filters);
+  const { total, documents } = await redis.ft.search(INDEX, query, {
     PARAMS: parameters,
     LIMIT: { from: (page - 1) * PAGE_SIZE, size: PAGE_SIZE },
     ...(cheapestFirst && { SORTBY: 'price' }),
@@ -82,10 +90,44 @@ async function findProducts({ words = '', tag, maxPrice, cheapestFirst, page = 1
   return { total, products: documents.map(({ value }) => value as unknown as Product) };
 }
 
+/** Counts all matches by tag and by price range, for the links that narrow a search. */
+async function findFacets(filters: Filters) {
+  const { query, parameters } = toQuery(filters);
+  const count = { type: 'COUNT', AS: 'count' } as const;
+  const [tags, prices] = await Promise.all([
+    redis.ft.aggregate(INDEX, query, {
+      PARAMS: parameters,
+      STEPS: [
+        // A product counts once for each tag in its array.
+        { type: 'GROUPBY', properties: '@tags', REDUCE: count },
+        { type: 'SORTBY', BY: [{ BY: '@count', DIRECTION: 'DESC' }, '@tags'] },
+      ],
+    }),
+    redis.ft.aggregate(INDEX, query, {
+      PARAMS: parameters,
+      STEPS: [
+        { type: 'APPLY', expression: `floor(@price / ${PRICE_STEP}) * ${PRICE_STEP}`, AS: 'from' },
+        { type: 'GROUPBY', properties: '@from', REDUCE: count },
+        { type: 'SORTBY', BY: '@from' },
+      ],
+    }),
+  ]);
+  return {
+    tags: tags.results.map((row) => `${row.tags} (${row.count})`),
+    prices: prices.results.map(
+      (row) => `$${row.from} to $${Number(row.from) + PRICE_STEP} (${row.count})`,
+    ),
+  };
+}
+
 async function show(title: string, filters: Filters): Promise<void> {
-  const { total, products } = await findProducts(filters);
+  const [{ total, products }, { tags, prices }] = await Promise.all([
+    findProducts(filters),
+    findFacets(filters),
+  ]);
   console.log(`${title}: ${total} found`);
   for (const { name, price } of products) console.log(`  ${name}, $${price}`);
+  if (total > 0) console.log(`  Tags: ${tags.join(', ')}\n  Prices: ${prices.join(', ')}`);
 }
 
 const words = process.argv.slice(2).join(' ');

@@ -66,9 +66,13 @@ it('product-search finds products, and no longer finds one that is sold out', as
   expect(output).toContain('Running: 4 found\n');
   expect(output).toContain('up to $150: 2 found\n  Dry bag, $25\n  Rain jacket, $140\n');
   expect(output).toContain('page 2: 5 found\n  Rain jacket, $140\n  Hiking boot, $180\n');
+  expect(output).toContain('  Tags: outdoor (5), gear (2), shoes (2), clothing (1)\n');
+  expect(output).toContain('  Prices: $0 to $100 (2), $100 to $200 (3)\n');
   expect(output).toContain('is sold: 2 found\n  Trail runner, $120\n  Hiking boot, $180\n');
   const hostile = await run(...TSX, 'examples/product-search/main.ts', 'the boots}|*');
-  expect(hostile.output).toBe('the boots}|*: 1 found\n  Hiking boot, $180\n');
+  expect(hostile.output).toBe(
+    'the boots}|*: 1 found\n  Hiking boot, $180\n  Tags: outdoor (1), shoes (1)\n  Prices: $100 to $200 (1)\n',
+  );
 });
 
 const PLAYERS = 100_000;
