@@ -4,13 +4,17 @@ const scenario = (test: string): Detector[] => [
   { file: 'test/sim/scenarios/indexes.test.ts', test },
 ];
 
+const store = (test: string): Detector[] => [
+  { file: 'test/storage/store/index/index-store.test.ts', test },
+];
+
 /** Violations of the rules in docs/internals/indexes.md. */
 export const INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index: the indexer deletes a marker that a flush has written again',
     edits: [
       {
-        file: 'src/storage/store/index/row-writer.ts',
+        file: 'src/storage/store/index/segment-batch.ts',
         find: 'if (segment.isLatest(mark)) batch.del(',
         replace: 'batch.del(',
       },
@@ -62,15 +66,71 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     caughtBy: scenario('dirty, marked or indexed'),
   },
   {
-    name: 'index: a query reads rows that are newer than its view',
+    name: 'index: a run is deleted while a view has it',
     edits: [
       {
         file: 'src/storage/store/index/index-view.ts',
-        find: 'segment.readers.add(this.#onReplacing);',
-        replace: '',
+        find: 'for (const { stored } of runs) stored.readers++;',
+        replace: 'void runs;',
+      },
+      {
+        file: 'src/storage/store/index/index-view.ts',
+        find: 'for (const { stored } of runs) stored.readers--;',
+        replace: 'void runs;',
       },
     ],
-    caughtBy: scenario('while the indexer replaces the rows'),
+    caughtBy: scenario('spares an open view'),
+  },
+  {
+    name: 'index: a merge loses the deletions since its start',
+    edits: [
+      {
+        file: 'src/storage/store/index/merges.ts',
+        find: 'setBit(deleted, numbers[i]![doc]!);',
+        replace: ';',
+      },
+    ],
+    caughtBy: scenario('loses no deletion'),
+  },
+  {
+    name: 'index: a crash leaves the output of a merge behind',
+    edits: [
+      { file: 'src/storage/store/index/segment.ts', find: '...this.unfinishedRuns,', replace: '' },
+    ],
+    caughtBy: [{ file: 'test/storage/store/index/merges.test.ts', test: 'survives a crash' }],
+  },
+  {
+    name: 'index: a key whose deletion is not indexed yet counts as new',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment.ts',
+        find: '&& !this.marks.has(key);',
+        replace: ';',
+      },
+    ],
+    caughtBy: store('that is not indexed'),
+  },
+  {
+    name: 'index: a key that the backfill may have read counts as new',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment.ts',
+        find: 'return this.isReady(bucket) && this.unloaded',
+        replace: 'return this.unloaded',
+      },
+    ],
+    caughtBy: store('before its marker has its turn'),
+  },
+  {
+    name: 'index: a flush leaves a definition that a rollback would trust',
+    edits: [
+      {
+        file: 'src/storage/store/index/segment-table.ts',
+        find: 'of keys.definitions) batch.del(storeKey);',
+        replace: 'of keys.definitions) void storeKey;',
+      },
+    ],
+    caughtBy: store('in the first flush'),
   },
   {
     name: 'index: a query ignores intents',
@@ -154,8 +214,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/store/index/transfer.ts',
-        find: "for (const table of ['markers', 'rows'] as const)",
-        replace: "for (const table of ['rows'] as const)",
+        find: 'yield* this.#sendMarkers(segment, range);',
+        replace: '',
       },
     ],
     caughtBy: scenario('loses no marker'),
@@ -165,8 +225,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/store/index/transfer.ts',
-        find: 'if (segment !== null) yield*',
-        replace: 'if (false) yield*',
+        find: 'if (segment === null) continue;',
+        replace: 'continue;',
       },
     ],
     caughtBy: scenario('starts no backfill'),
@@ -282,12 +342,12 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     caughtBy: scenario('DD is retried'),
   },
   {
-    name: 'index: the scrubber does not read the postings',
+    name: 'index: the scrubber does not read the blocks',
     edits: [
       {
         file: 'src/storage/store/index/scrub.ts',
-        find: 'sums !== null && sums[bucket] !== progress.postingSum',
-        replace: 'false',
+        find: 'await stored.run.verify();',
+        replace: '',
       },
     ],
     caughtBy: scenario('that the scrubber finds'),

@@ -343,7 +343,7 @@ const METRICS_BY_NAME = {
     ({ pendingKeys }) => pendingKeys,
   ),
   rkv_index_repairs_total: counter(
-    'Parts of indexes, of 64 hash slots each, that this node found damaged and began to rebuild.',
+    'Copies of indexes that this node found damaged and began to rebuild.',
     ({ indexes }) => indexes.repairs,
   ),
 
