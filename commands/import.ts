@@ -81,11 +81,11 @@ export default class Import extends ImportCommand<typeof Import> {
     const { afterLibraries } = await import('../src/tools/migrate/libraries.js');
     const libraries: Buffer[] = [];
     const now = (): number => client.clusterTime();
-    const { read, indexes } =
+    const { read, indexes, dialect } =
       typeof source === 'function'
-        ? { read: source, indexes: await this.#check(source, libraries) }
+        ? { read: source, indexes: await this.#check(source, libraries), dialect: null }
         : await this.#readServer(source, libraries, now);
-    const createIndexes = await prepareIndexes(client, indexes, this.#omit);
+    const createIndexes = await prepareIndexes(client, indexes, dialect, this.#omit);
     const options = this.#readOptions({
       onUnsupported: (error) => {
         this.failUnlessSkipping(error);
@@ -117,7 +117,10 @@ export default class Import extends ImportCommand<typeof Import> {
       sourceDatabase: server.database,
       targetDatabase: this.flags.database ?? null,
     };
-    const { definitions, omitted } = await readSourceIndexes(await findMasters(server), databases);
+    const { definitions, omitted, dialect } = await readSourceIndexes(
+      await findMasters(server),
+      databases,
+    );
     for (const omission of omitted) this.#omit(omission);
     let read: RecordReader = (options) => readRedis({ ...options, ...server, now });
     if (!this.flags['allow-changes']) {
@@ -126,7 +129,7 @@ export default class Import extends ImportCommand<typeof Import> {
       );
       await this.#check(read, libraries);
     }
-    return { read, indexes: definitions };
+    return { read, indexes: definitions, dialect };
   }
 
   /** Reads the whole input without writing. Adds its libraries to `libraries`, and returns its indexes. */

@@ -10,7 +10,7 @@ export default class MigrateVerify extends ImportCommand<typeof MigrateVerify> {
   static override summary = 'Compare all keys with those of Redis';
   static override description =
     'Reads every key on both sides, and writes nothing. It works while rkv follows Redis, after the cutover, ' +
-    'and after "rkv import". Exits with 8 if any keys differ, or if rkv lacks a function library or a search index. ' +
+    'and after "rkv import". Exits with 8 if any keys differ, if rkv lacks a function library, or if a search index or its number of documents differs. ' +
     'Exits with 5 if something could not be compared, such as a key that is written all the time.';
   static override examples = ['<%= config.bin %> migrate verify --from redis://localhost:6379'];
   static override flags = {

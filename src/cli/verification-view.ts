@@ -17,6 +17,20 @@ export function describeVerification(result: Verification): string {
     ...(indexes?.map((name) => `index: ${name}`) ?? [
       'unverified: the search indexes, since listing them was refused',
     ]),
+    ...result.indexCounts.map(
+      ({ index, expected, actual, failures }) =>
+        `documents: index ${index} has ${expected.join(' + ')} in the source and ${actual} in rkv` +
+        (failures > 0 ? `, which could not index ${count(failures, 'key')} (see FT.INFO)` : ''),
+    ),
+    ...(result.dialect
+      ? [
+          `dialect: search-default-dialect is ${result.dialect.expected} in the source and ${result.dialect.actual} in rkv`,
+        ]
+      : []),
+    ...result.uncountedIndexes.map(
+      (name) =>
+        `unverified: the documents of index ${name}, which kept changing or is still being filled`,
+    ),
     ...changingKeys.map((key) => `changing: ${describeKey(key)}`),
     `compared ${count(keys, 'key')}: ${outcome}${unverified}`,
   ].join('\n');

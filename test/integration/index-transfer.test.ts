@@ -184,9 +184,15 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
    */
   async function startSource() {
     const renames = ['--rename-command', 'publish', CREATE, '--rename-command', 'spublish', DROP];
-    const { redis, port, stop } = await rkv.startRedis(renames);
+    const { redis, port, stop } = await rkv.startRedis([
+      ...renames,
+      '--enable-debug-command',
+      'yes',
+    ]);
     const indexes = new Map<string, Scripted>();
-    const state = { dropsListRequests: false };
+    /** The index that each alias stands for. */
+    const aliases = new Map<string, string>();
+    const state = { dropsListRequests: false, dialect: '1' };
     const proxy = createServer((client) => {
       const server = createConnection(port, '127.0.0.1');
       for (const socket of [client, server]) socket.on('error', () => undefined);
@@ -196,7 +202,11 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
         const [, , command, , name] = `${bytes}`.split('\r\n');
         if (command === 'FT._LIST' && state.dropsListRequests) client.destroy();
         else if (command === 'FT._LIST') client.write(toResp([...indexes.keys()]));
-        else if (command === 'FT.INFO') client.write(toResp(indexes.get(name!) ?? 'dropped'));
+        else if (command === 'FT.INFO') {
+          const info = indexes.get(aliases.get(name!) ?? name!);
+          client.write(info ? toResp(info) : '-Unknown index name\r\n');
+        } else if (command === 'FT.CONFIG')
+          client.write(toResp([['DEFAULT_DIALECT', state.dialect]]));
         else server.write(bytes);
       });
     });
@@ -205,7 +215,7 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
     const from = ['--from', `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`];
     await addOrders(redis);
     indexes.set('orders', infoReply());
-    return { redis, indexes, state, from, stop: () => stop().then(() => proxy.close()) };
+    return { redis, indexes, aliases, state, from, stop: () => stop().then(() => proxy.close()) };
   }
 
   const names = async () => (await readIndexes(rkv.client)).map(({ name }) => name).join();
@@ -243,6 +253,52 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
     expect(await importer.exited).toMatchObject({ code: 0 });
     expect(await names()).toBe('orders');
     expect(await matches('*')).toBe(3);
+  });
+
+  it('follows aliases and filters, and verifies the dialect and the numbers of documents', async () => {
+    const { redis, indexes, aliases, state, from } = await startSource();
+    rkv.cleanups.push(() => rkv.client.admin.changeSettings({ searchDefaultDialect: null }));
+    state.dialect = '2';
+    const large = { name: 'large', definition: ['default_score', '1', 'filter', '@total>1'] };
+    const attributes = [attribute('total', 'total', 'NUMERIC')];
+    indexes.set('large', infoReply({ ...large, attributes, documents: 2 }));
+    const importer = await rkv.startFollowing(from);
+    expect(await run('CONFIG GET search-default-dialect')).toContain('2');
+
+    const catalog = async () => (await definitions()).map((line) => line.split(' ON ')[0]).join();
+    const announce = (line: string) => redis.call('DEBUG', 'REPLICATE', ...line.split(' '));
+    aliases.set('live', 'orders').set('old', 'orders');
+    await announce('_FT._ALIASADDIFNX live orders');
+    await announce('_FT._ALIASADDIFNX old orders');
+    await importer.until(async () => (await catalog()) === 'large,orders ALIASES 2 live old');
+    aliases.set('live', 'large').delete('old');
+    await announce('FT.ALIASUPDATE live large');
+    await importer.until(async () => (await catalog()) === 'large ALIASES 1 live,orders');
+    expect(await rkv.migrate('verify', ...from)).toMatchObject({ code: 0 });
+
+    await redis.hset('order:4', { status: 'open', total: 5 });
+    indexes.set('orders', infoReply({ documents: 4 }));
+    indexes.set('large', infoReply({ ...large, attributes, documents: 4 }));
+    state.dialect = '1';
+    expect(await rkv.migrate('verify', ...from)).toMatchObject({
+      code: 8,
+      stdout:
+        'documents: index large has 4 in the source and 3 in rkv\n' +
+        'dialect: search-default-dialect is 1 in the source and 2 in rkv\n' +
+        'compared 4 keys: 2 differences\n',
+    });
+  });
+
+  it("imports the dialect, unless the cluster's other indexes depend on its own", async () => {
+    const { state, from } = await startSource();
+    rkv.cleanups.push(() => rkv.client.admin.changeSettings({ searchDefaultDialect: null }));
+    state.dialect = '2';
+    await run(`FT.CREATE own ${BY_TOTAL}`);
+    expect(await rkv.import(...from)).toMatchObject(failed(2, 'the default search dialect 2'));
+    expect(await run('CONFIG GET search-default-dialect')).toContain('1');
+    await run('FT.DROPINDEX own');
+    expect(await rkv.import(...from)).toMatchObject({ code: 0 });
+    expect(await run('CONFIG GET search-default-dialect')).toContain('2');
   });
 
   it('needs a cluster without indexes, and drops its own in an abort', async () => {

@@ -107,6 +107,8 @@ export interface Checkpoint {
         readonly omitted: readonly string[];
       }
     | undefined;
+  /** The aliases of indexes that the stream has named, in latin1. Only Redis 8.10 can list them. */
+  readonly aliases?: readonly string[];
   readonly sourceDatabase: number | null;
   readonly targetDatabase: number | null;
   /** The longest delay of a command with a relative TTL, which expires later by that much. */

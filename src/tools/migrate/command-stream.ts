@@ -7,6 +7,7 @@ import { bytesField } from '../../api/kv-json.js';
 import { MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { bulk } from '../../api/reply.js';
 import { type Command, requestBytes } from '../../api/request.js';
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { keyIndexes } from '../../kv/commands/spec.js';
@@ -36,6 +37,7 @@ const SLOT_MIGRATION = /^(cluster|trimslots|sflush)$/;
  * RediSearch may prefix an underscore, and has variants such as `FT._CREATEIFNX`.
  */
 const INDEX_CHANGE = /^_?ft\._?(create|drop|alter|restore|alias|syn|internal_update)/;
+const NEW_ALIAS = /^_?ft\._?alias(add|update)/;
 const DICTIONARY_CHANGE = /^_?ft\.dict/;
 
 /** For commands that can be split: the number of arguments before the first item, and in each item. */
@@ -72,6 +74,8 @@ export interface Change {
   readonly uncertain: readonly string[];
   /** Whether the source's search indexes may have changed. `commands` does not include that. */
   readonly changesIndexes: boolean;
+  /** The aliases that the source has added or moved. */
+  readonly aliases: readonly ByteKey[];
   /** Where to resume after the change. */
   readonly end: Required<
     Pick<MasterCheckpoint, 'offset' | 'database' | 'appliedParts' | 'skipped'>
@@ -239,9 +243,10 @@ export class CommandStream {
     maxBulkBytes: MAX_PARSED_BYTES,
     maxRequestBytes: MAX_PARSED_BYTES,
   });
-  /** These three belong to the change that is being read. */
+  /** These four belong to the change that is being read. */
   readonly #omitted: string[] = [];
   readonly #uncertain: string[] = [];
+  readonly #aliases: ByteKey[] = [];
   #changesIndexes = false;
   #readOffset: number;
   #database: number;
@@ -296,6 +301,7 @@ export class CommandStream {
         commands: commands.splice(0),
         omitted: this.#omitted.splice(0),
         uncertain: this.#uncertain.splice(0),
+        aliases: this.#aliases.splice(0),
         changesIndexes: this.#changesIndexes,
       };
       this.#changesIndexes = false;
@@ -347,6 +353,7 @@ export class CommandStream {
       if (leavesDeletionsToReplica(original) && this.#mapDatabase(original) !== null)
         throw new RecopyNeeded('an index was dropped with its documents');
       this.#changesIndexes = true;
+      if (NEW_ALIAS.test(original.name)) this.#aliases.push(toByteKey(arg(original.args, 0)));
       return [];
     }
     const normalized = normalizeCommand(original);

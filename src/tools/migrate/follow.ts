@@ -58,7 +58,7 @@ import { type Change, CommandStream, cannotApply } from './command-stream.js';
 import { finishImport, isCutOver, isRepeatable, noImport } from './cutover.js';
 import { checkRecords, importRecords } from './import.js';
 import { ImportSession, isImporterFenced, WRITE_OPTIONS } from './import-session.js';
-import { copyIndexes, isSameIndex, readIndexes, setIndex } from './indexes.js';
+import { aliasesOf, copyIndexes, readIndexes, removalsFor } from './indexes.js';
 import { readLibraries, restoreLibraries } from './libraries.js';
 import {
   findSurvivors,
@@ -79,6 +79,7 @@ import {
   type RedisOptions,
 } from './redis-source.js';
 import { RecopyNeeded, ReplicationLink } from './replication.js';
+import { setDialect } from './search-dialect.js';
 import { SeekableFile } from './seekable-file.js';
 import { SkippedKeys } from './skipped-keys.js';
 import { describeEarlierFence } from './source-fence.js';
@@ -917,10 +918,12 @@ export class Follower {
     // An importer that takes over from here must finish the copy before a cutover.
     const run = (command: Command) => session.commit({ indexes: STALE_INDEXES }, [command]);
     const existing = await session.retry(() => readIndexes(this.#client));
-    for (const index of source.isListed ? existing : [])
-      if (!source.definitions.some((other) => isSameIndex(other, index)))
-        await run(setIndex({ name: index.name, args: [] }));
-    const { omitted } = await copyIndexes(source, existing, run);
+    for (const removal of source.isListed ? removalsFor(source.definitions, existing) : [])
+      await run(removal);
+    const { copied, omitted } = await copyIndexes(source, existing, run);
+    const { dialect } = source;
+    if (dialect !== null && copied.length > 0)
+      await session.retry(() => setDialect(this.#client, dialect));
     for (const omission of omitted)
       if (!this.#omittedIndexes.includes(omission)) this.#options.warn(describeOmission(omission));
     this.#omittedIndexes = omitted;
@@ -928,7 +931,10 @@ export class Follower {
     const stored = omitted.slice(0, MAX_STORED_INDEX_OMISSIONS);
     if (stored.length < omitted.length)
       stored.push(`${omitted.length - stored.length} more search indexes`);
-    await session.commit({ indexes: { areStale: false, omitted: stored } });
+    await session.commit({
+      indexes: { areStale: false, omitted: stored },
+      ...(source.isListed && { aliases: aliasesOf(source.definitions) }),
+    });
   }
 
   /** Halving a refused batch gets it below the limits of a transaction, or finds the change at fault. */
@@ -986,11 +992,13 @@ export class Follower {
       batch.some((change) => change.changesIndexes) ||
       (session.checkpoint.indexes !== undefined &&
         commands.some(({ name }) => name.startsWith('flush')));
+    const { aliases: known = [] } = session.checkpoint;
+    const aliases = [...new Set([...known, ...batch.flatMap((change) => change.aliases)])];
     await session.commit(
       {
         ...this.#spoolAdoption(),
         ...this.#sourceFacts(),
-        ...(changesIndexes && { indexes: STALE_INDEXES }),
+        ...(changesIndexes && { indexes: STALE_INDEXES, aliases }),
         uncertainWrites,
         masters,
         appliedUntil,

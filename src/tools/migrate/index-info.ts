@@ -109,8 +109,10 @@ function readField(reply: InfoReply) {
   return { properties, flags };
 }
 
-function fieldArgs(reply: InfoReply): ByteKey[] {
+function fieldArgs(reply: InfoReply, caseSensitive: readonly ByteKey[]): ByteKey[] {
   const { properties, flags } = readField(reply);
+  if (caseSensitive.some((name) => name === properties.get('attribute')))
+    flags.add('CASESENSITIVE');
   const take = (name: string): ByteKey => {
     const value = properties.get(name);
     if (value === undefined) throw refusal(`FT.INFO does not show the ${name} of a field`);
@@ -136,12 +138,22 @@ function fieldArgs(reply: InfoReply): ByteKey[] {
   return [...args, ...FLAGS.filter((flag) => flags.has(flag))];
 }
 
+export const fieldsFromInfo = (reply: InfoReply) =>
+  list(toMap(reply).get('attributes'))
+    .map(readField)
+    .map(({ properties, flags }) => ({
+      name: properties.get('attribute') ?? '',
+      type: properties.get('type'),
+      flags,
+    }));
+
 /**
  * Returns the arguments after the index's name. They lack what FT.INFO does not show.
  *
+ * @param caseSensitive - The fields that are known to have this option, even if the reply omits it.
  * @throws {RkvError} `USAGE` with the reason, if no arguments are known to give the same index.
  */
-export function argsFromInfo(reply: InfoReply): Buffer[] {
+export function argsFromInfo(reply: InfoReply, caseSensitive: readonly ByteKey[] = []): Buffer[] {
   const info = toMap(reply);
   // valkey-search shows this only for an index with a TEXT field.
   if (info.has('punctuation')) throw refusal('valkey-search splits and stems TEXT differently');
@@ -151,6 +163,6 @@ export function argsFromInfo(reply: InfoReply): Buffer[] {
     ...list(info.get('index_options') ?? []).map(text),
     ...(stopWords === undefined ? [] : counted('STOPWORDS', stopWords)),
     'SCHEMA',
-    ...list(info.get('attributes')).flatMap(fieldArgs),
+    ...list(info.get('attributes')).flatMap((field) => fieldArgs(field, caseSensitive)),
   ].map(bulk);
 }

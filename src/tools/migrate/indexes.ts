@@ -4,12 +4,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { bulk, replyError, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
-import { fromByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { FETCH_CATALOG, type FetchedCatalog, SET_INDEX } from '../../kv/commands/search.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import { indexArgsOf, splitAliases } from '../../kv/search/language/index-args.js';
 import { parseSchema } from '../../kv/search/language/schema.js';
+import { dialectOmission, readDialect, setDialect } from './search-dialect.js';
 import {
   displayName,
   type IndexArgs,
@@ -56,6 +57,29 @@ export function isSameIndex(wanted: IndexArgs, existing: IndexArgs): boolean {
   }
 }
 
+export const aliasesOf = (indexes: readonly IndexArgs[]): ByteKey[] =>
+  indexes.flatMap(({ args }) => splitAliases(args).aliases);
+
+/**
+ * Returns the commands that remove the cluster's aliases and indexes that the source lacks. An index that
+ * differs only in its aliases stays, so that it need not be filled again.
+ */
+export function removalsFor(
+  source: readonly IndexArgs[],
+  existing: readonly IndexArgs[],
+): Command[] {
+  const wanted = new Set(aliasesOf(source));
+  const schemas = source.map(({ name, args }) => ({ name, args: splitAliases(args).schemaArgs }));
+  return [
+    ...aliasesOf(existing)
+      .filter((alias) => !wanted.has(alias))
+      .map((alias) => ({ name: 'ft.aliasdel', database: 0, args: [fromByteKey(alias)] })),
+    ...existing
+      .filter((index) => !schemas.some((schema) => isSameIndex(schema, index)))
+      .map(({ name }) => setIndex({ name, args: [] })),
+  ];
+}
+
 /** Returns why the cluster has refused an index. Throws any error that does not concern the index. */
 export function refusalOf(error: unknown): string {
   const isRefusal =
@@ -91,12 +115,14 @@ export async function copyIndexes(
 /**
  * Finds the indexes that a serving cluster is sure to refuse, so that an import can stop before it writes.
  *
+ * @param dialect - The default dialect of their source. Null for a file, which has none.
  * @param onOmitted - Called for each index that is not copied, whether in this step or the next.
  * @returns The step that copies the rest, keeps the cluster's other indexes, and returns the copied names.
  */
 export async function prepareIndexes(
   client: Client,
   indexes: readonly IndexArgs[],
+  dialect: number | null,
   onOmitted: (omission: string) => void,
 ): Promise<() => Promise<string[]>> {
   const existing = indexes.length > 0 ? await ifAllowed(readIndexes(client)) : [];
@@ -105,6 +131,11 @@ export async function prepareIndexes(
     if (reason !== null) onOmitted(indexOmission(index, reason));
     return reason === null;
   });
+  const hasOthers = existing?.some(({ name }) => !indexes.some((index) => index.name === name));
+  if (hasOthers && dialect !== null && dialect !== (await readDialect(client)))
+    onOmitted(
+      dialectOmission(dialect, "it would change the queries of the cluster's other indexes"),
+    );
   return async () => {
     const run = (command: Command) => client.execute(command).then(unwrapReply);
     const { copied, omitted } = await copyIndexes(
@@ -112,6 +143,7 @@ export async function prepareIndexes(
       existing ?? [],
       run,
     );
+    if (!hasOthers && dialect !== null && copied.length > 0) await setDialect(client, dialect);
     for (const omission of omitted) onOmitted(omission);
     return copied;
   };

@@ -8,7 +8,10 @@ export const OMISSIONS = {
     'the search indexes in the RDB file (import from the server instead, or repeat their FT.CREATE commands)',
   staleIndexes: "the latest search indexes (the source's could not be read; compare FT._LIST)",
   hiddenIndexOptions:
-    'any aliases of search indexes, and PHONETIC, TEMPORARY and SKIPINITIALSCAN (FT.INFO does not show them)',
+    'PHONETIC, TEMPORARY and SKIPINITIALSCAN of search indexes, and before Redis 8.10 any aliases that predate the copy (FT.INFO does not show them)',
+  hiddenFieldOptions: 'options that RediSearch before 2.6 does not show, if they are set',
+  unknownDialect:
+    'the default search dialect, if it is not 1 (CONFIG GET and FT.CONFIG GET were refused)',
   unlistedIndexes: 'any search indexes (FT._LIST was refused)',
   dictionaries: 'spell-check dictionaries',
   keyMetadata: 'metadata that modules attach to keys',
@@ -34,8 +37,10 @@ export const moduleOmission = (name: string): string =>
   MODULE_TYPES[name] ?? `any data that the module ${name} keeps outside keys`;
 
 /** What an application is expected to do without, or that may not exist at all. */
-const NOTES: ReadonlySet<string> = new Set([
+const NOTES: readonly string[] = [
   OMISSIONS.hiddenIndexOptions,
+  OMISSIONS.hiddenFieldOptions,
+  OMISSIONS.unknownDialect,
   OMISSIONS.producers,
   OMISSIONS.scripts,
   OMISSIONS.users,
@@ -43,9 +48,10 @@ const NOTES: ReadonlySet<string> = new Set([
   OMISSIONS.notifications,
   OMISSIONS.ackedTrim,
   OMISSIONS.floatRounding,
-]);
+];
 
 /** Whether an omission is of indexes, libraries or a module's data, which need `--skip-unsupported`, as keys do. */
-export const isLostData = (omission: string): boolean => !NOTES.has(omission);
+export const isLostData = (omission: string): boolean =>
+  !NOTES.some((note) => omission.startsWith(note));
 
 export const describeOmission = (omission: string): string => `not carried over: ${omission}`;

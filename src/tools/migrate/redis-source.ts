@@ -157,6 +157,10 @@ export class RedisConnection {
   }
 }
 
+/** Resolves to null if the server replies with an error. */
+export const unlessRefused = <T>(call: Promise<T>): Promise<T | null> =>
+  call.catch((error: RkvError) => (error.code === 'UNREACHABLE' ? Promise.reject(error) : null));
+
 /** Excludes a server that accepts a connection, and then stalls or fails the TLS handshake. */
 export const NO_CONNECTION = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|ETIMEDOUT/;
 

@@ -1,4 +1,5 @@
 /** A key on a server, which may be Redis or rkv, and the ways to page through its value. */
+import { toPairs } from '../../api/reply.js';
 import { RkvError } from '../../common/errors.js';
 import { CHUNK_BYTES, CHUNK_ITEMS, payloadBytes, type ReadOptions } from './records.js';
 
@@ -71,3 +72,7 @@ export class SourceKey {
     } while (cursor !== '0');
   }
 }
+
+/** Decodes a map, which is flat in RESP2 and a list of pairs in rkv's client. */
+export const toProperties = (reply: unknown[]): Record<string, unknown> =>
+  Object.fromEntries(Array.isArray(reply[0]) ? (reply as [Buffer, unknown][]) : toPairs(reply));

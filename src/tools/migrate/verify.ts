@@ -28,6 +28,7 @@ import {
 import { compareKey, digestIfStream } from './compare-key.js';
 import type { SourceClock } from './expiry-tolerance.js';
 import { clusterDatabase, scanCluster } from './export.js';
+import { type CountDifference, compareCounts } from './index-counts.js';
 import { isSameIndex, readIndexes } from './indexes.js';
 import { readLibraries } from './libraries.js';
 import { CHUNK_ITEMS, type KeyName, lazyChunks, type Totals } from './records.js';
@@ -45,6 +46,7 @@ import {
   unsupportedReason,
   withRedis,
 } from './redis-source.js';
+import { readDialect } from './search-dialect.js';
 import { displayName, readSourceIndexes } from './source-indexes.js';
 import type { KeyInfo, SourceDatabase } from './source-key.js';
 import { ifAllowed } from './target.js';
@@ -80,6 +82,12 @@ export interface Verification {
   libraries: string[] | null;
   /** Like `libraries`, for search indexes. */
   indexes: string[] | null;
+  /** The indexes that have the same definition on both sides, but not as many documents. */
+  readonly indexCounts: CountDifference[];
+  /** The indexes whose documents could not be counted, since they kept changing or were not filled in time. */
+  readonly uncountedIndexes: string[];
+  /** The default search dialects, if they differ and the source has indexes. */
+  dialect: { readonly expected: number; readonly actual: number } | null;
   /** How many keys were written too often to be verified, and the first of them. */
   changing: number;
   readonly changingKeys: KeyName[];
@@ -87,8 +95,11 @@ export interface Verification {
   truncated: boolean;
 }
 
-export const countDifferences = ({ differences, libraries, indexes }: Verification): number =>
-  differences.length + (libraries?.length ?? 0) + (indexes?.length ?? 0);
+export function countDifferences(result: Verification): number {
+  const { differences, libraries, indexes, indexCounts, dialect } = result;
+  const lists = [differences, libraries, indexes, indexCounts];
+  return lists.reduce((sum, list) => sum + (list?.length ?? 0), Number(dialect !== null));
+}
 
 /** Reads a master's clock once, and adds the time that passes here. */
 async function readClock(client: Client, master: RedisMaster): Promise<SourceClock> {
@@ -225,6 +236,9 @@ export async function verifyImport(
     differences: [],
     libraries: [],
     indexes: [],
+    indexCounts: [],
+    uncountedIndexes: [],
+    dialect: null,
     changing: 0,
     changingKeys: [],
     truncated: false,
@@ -371,18 +385,30 @@ export async function verifyImport(
 
   async function compareIndexes(): Promise<string[] | null> {
     const databases = { sourceDatabase: redis.database, targetDatabase: options.database ?? null };
-    const { definitions, unsupported, isListed } = await readSourceIndexes(masters, databases);
+    const source = await readSourceIndexes(masters, databases);
+    const { definitions, unsupported, isListed } = source;
     await catchUp();
     const actual = definitions.length > 0 ? await ifAllowed(readIndexes(client)) : [];
     if (!isListed || actual === undefined) return null;
+    if (source.dialect !== null) {
+      const dialect = await ifAllowed(readDialect(client));
+      if (dialect === undefined) return null;
+      if (dialect !== source.dialect)
+        result.dialect = { expected: source.dialect, actual: dialect };
+    }
+    const copied = definitions.filter((index) => actual.some((other) => isSameIndex(index, other)));
+    for (const index of copied) {
+      const outcome = await compareCounts(client, masters, index, { ...options, catchUp });
+      if (outcome === 'unverified') result.uncountedIndexes.push(displayName(index));
+      else if (outcome !== 'equal') result.indexCounts.push(outcome);
+    }
     return [
-      ...definitions.filter((index) => !actual.some((other) => isSameIndex(index, other))),
+      ...definitions.filter((index) => !copied.includes(index)),
       ...(options.skipUnsupported ? [] : unsupported),
     ].map(displayName);
   }
 
   result.libraries = await compareLibraries();
-  result.indexes = await compareIndexes();
   const selected = redis.database;
   const databases = new Set(selected === null ? Array(MAX_USER_DATABASE + 1).keys() : [selected]);
   for (const master of masters)
@@ -398,7 +424,12 @@ export async function verifyImport(
     const target = clusterDatabase(client, options.database ?? database);
     await verifyDatabase({ source, target }).finally(() => source.close());
   }
-  const isComplete = result.changing === 0 && result.libraries !== null && result.indexes !== null;
+  // Last, so that rkv has had the most time to fill its indexes.
+  result.indexes = await compareIndexes();
+  const isComplete =
+    result.changing + result.uncountedIndexes.length === 0 &&
+    result.libraries !== null &&
+    result.indexes !== null;
   result.verified = isComplete && countDifferences(result) === 0;
   // A new copy empties rkv, and a deposed master no longer sees the writes. Both void the result.
   const isSameImport = (await readCheckpoint(client))?.id === importId;

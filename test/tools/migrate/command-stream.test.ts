@@ -229,12 +229,14 @@ it.each([
   '_FT._DROPINDEXIFX i _FORCEKEEPDOCS',
   'FT._DROPIFX i KEEPDOCS',
   '_FT._ALIASADDIFNX alias i',
+  'FT.ALIASUPDATE alias i',
   '_FT.SYNUPDATE i group car auto',
   'FT.INTERNAL_UPDATE i entry header',
 ])('only notes that %s changes the indexes', (command) => {
+  const aliases = command.includes('ALIAS') ? ['alias'] : [];
   expect(open()(encode(`MULTI; DEL a; ${command}; EXEC; DEL b`))).toMatchObject([
-    { commands: [{ name: 'del' }], changesIndexes: true },
-    { commands: [{ name: 'del' }], changesIndexes: false },
+    { commands: [{ name: 'del' }], changesIndexes: true, aliases },
+    { commands: [{ name: 'del' }], changesIndexes: false, aliases: [] },
   ]);
 });
 

@@ -20,6 +20,8 @@ export const attribute = (identifier: string, name: string, type: string, ...res
 export const STATUS_TAG = attribute('status', 'status', 'TAG', 'SEPARATOR', ',');
 
 export function infoReply({
+  name = 'orders',
+  documents = 3,
   on = 'HASH',
   options = [] as Scripted[],
   definition = ['default_score', '1', 'indexes_all', 'false'] as Scripted[],
@@ -27,9 +29,9 @@ export function infoReply({
   rest = [] as Scripted[],
 } = {}): Scripted {
   return [
-    ...['index_name', 'orders', 'index_options', options],
+    ...['index_name', name, 'index_options', options],
     ...['index_definition', ['key_type', on, 'prefixes', ['order:'], ...definition]],
-    ...['attributes', attributes, 'num_docs', 3, 'gc_stats', ['bytes_collected', '0']],
+    ...['attributes', attributes, 'num_docs', documents, 'gc_stats', ['bytes_collected', '0']],
     ...rest,
   ];
 }

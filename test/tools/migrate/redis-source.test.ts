@@ -6,15 +6,15 @@ import { IMPORT_BACKUP_ID } from '../../../src/api/backup.js';
 import type { Client } from '../../../src/client/client.js';
 import { RequestParser } from '../../../src/redis/codec/request-parser.js';
 import { reachableSource } from '../../../src/tools/migrate/checkpoint.js';
-import { OMISSIONS } from '../../../src/tools/migrate/omissions.js';
+import { isLostData, OMISSIONS } from '../../../src/tools/migrate/omissions.js';
 import { parseRedisUrl } from '../../../src/tools/migrate/redis-source.js';
 import { readSourceIndexes } from '../../../src/tools/migrate/source-indexes.js';
-import { infoReply, toResp } from './index-info-replies.js';
+import { infoReply, STATUS_TAG, toResp } from './index-info-replies.js';
 
 const UNKNOWN = '-ERR unknown command\r\n';
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
 
-/** @param replies - Returns RESP by command name. */
+/** @param replies - Returns RESP by command name, or by the name and the arguments. */
 async function serve(replies: (port: number) => Record<string, string>) {
   const server = createServer((socket) => {
     const parser = new RequestParser({
@@ -26,8 +26,11 @@ async function serve(replies: (port: number) => Record<string, string>) {
     socket.on('error', () => socket.destroy());
     socket.on('data', (bytes: Buffer) => {
       parser.push(bytes);
-      while (parser.next())
-        socket.write(replies(port)[parser.command.latin1(0).toUpperCase()] ?? UNKNOWN);
+      while (parser.next()) {
+        const name = parser.command.latin1(0).toUpperCase();
+        const line = [name, ...parser.command.args(1)].join(' ');
+        socket.write(replies(port)[line] ?? replies(port)[name] ?? UNKNOWN);
+      }
     });
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -37,7 +40,11 @@ async function serve(replies: (port: number) => Record<string, string>) {
 }
 
 const ALL = { sourceDatabase: null, targetDatabase: null };
-const LISTED = { 'FT._LIST': toResp(['orders']), 'FT.INFO': toResp(infoReply()) };
+const LISTED = {
+  'FT._LIST': toResp(['orders']),
+  'FT.INFO': toResp(infoReply()),
+  CONFIG: toResp(['search-default-dialect', '1']),
+};
 const DENIED = '-NOPERM no permissions\r\n';
 
 it.each([
@@ -74,6 +81,77 @@ it.each([
     });
   },
 );
+
+async function readIndexesOf(replies: Record<string, string>) {
+  const master = await serve(() => ({ INFO: bulk('redis_version:7.0.0'), ...LISTED, ...replies }));
+  const { definitions, omitted, dialect } = await readSourceIndexes([master], ALL);
+  const others = omitted.filter((each) => each !== OMISSIONS.hiddenIndexOptions);
+  return { args: definitions[0]?.args.join(' '), omitted: others, dialect };
+}
+
+const moduleDialect = (...options: string[][]) => ({
+  CONFIG: toResp([]),
+  'FT.CONFIG': toResp(options),
+});
+
+it.each([
+  ['Valkey', { INFO: bulk('valkey_version:9.0.0') }, 2, []],
+  ['Redis 8', { CONFIG: toResp(['search-default-dialect', '2']) }, 2, []],
+  ['Redis Stack', moduleDialect(['DEFAULT_DIALECT', '2']), 2, []],
+  ['RediSearch 2.2', moduleDialect(), 1, []],
+  ['a server with a higher one', moduleDialect(['DEFAULT_DIALECT', '3']), 2, ['dialect 3']],
+  ['a server that refuses to tell', { CONFIG: DENIED }, null, [OMISSIONS.unknownDialect]],
+  ['a server without indexes', { 'FT._LIST': toResp([]) }, null, []],
+])('reads the default dialect of %s', async (_, replies, dialect, omitted) => {
+  expect(await readIndexesOf(replies)).toMatchObject({
+    dialect,
+    omitted: omitted.map((text) => expect.stringContaining(text)),
+  });
+});
+
+it('lists the aliases of Redis 8.10', async () => {
+  const { args } = await readIndexesOf({ 'FT.ALIASLIST orders': toResp(['live', 'next']) });
+  expect(args).toMatch(/^ALIASES 2 live next ON HASH /);
+});
+
+const version = (ver: number) => ({ 'INFO modules': bulk(`module:name=search,ver=${ver},api=1`) });
+const tags = (...values: string[]) => ({ 'FT.TAGVALS orders status': toResp(values) });
+const found = (tag: string, count: number) => ({
+  [`FT.SEARCH orders @status:{${tag}} LIMIT 0 0`]: toResp([count]),
+});
+
+it.each([
+  ['a capital letter', tags('open', 'Paid'), true],
+  ['no match in capitals', { ...tags('a-b'), ...found('a\\-b', 2), ...found('A\\-B', 0) }, true],
+  [
+    'a match in capitals, after a tag of deleted documents',
+    {
+      ...tags('7', 'old', 'open'),
+      'FT.SEARCH': toResp([0]),
+      ...found('open', 2),
+      ...found('OPEN', 2),
+    },
+    false,
+  ],
+  ['no letters', tags('7'), null],
+  ['a refusal', { 'FT.TAGVALS': DENIED }, null],
+])('learns the CASESENSITIVE of RediSearch 2.4 from %s', async (_, replies, isSensitive) => {
+  const { args, omitted } = await readIndexesOf({ ...version(20_416), ...replies });
+  expect(args?.includes('CASESENSITIVE')).toBe(isSensitive === true);
+  const warning = `${OMISSIONS.hiddenFieldOptions}: "CASESENSITIVE of orders.status"`;
+  expect(omitted).toEqual(isSensitive === null ? [warning] : []);
+  expect(omitted.some(isLostData)).toBe(false);
+});
+
+it('trusts the FT.INFO of RediSearch 2.6, and warns of the UNF that earlier ones hide', async () => {
+  const info = toResp(infoReply({ attributes: [[...STATUS_TAG, 'SORTABLE']] }));
+  const read = (ver: number) => readIndexesOf({ ...version(ver), ...tags('A'), 'FT.INFO': info });
+  expect(await read(20_600)).toMatchObject({
+    args: expect.not.stringContaining('CASE'),
+    omitted: [],
+  });
+  expect((await read(20_207)).omitted).toEqual([expect.stringContaining('UNF of orders.status')]);
+});
 
 it("prefers the followed cluster to another one at a former peer's address", async () => {
   const serveCluster = (history: string) =>

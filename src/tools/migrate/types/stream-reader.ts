@@ -1,13 +1,8 @@
 /** Reads a stream and its consumer groups from a server. */
-import { toPairs } from '../../../api/reply.js';
 import { formatId, MAX_ID, parseId } from '../../../kv/types/stream-id.js';
 import { OMISSIONS } from '../omissions.js';
 import { type JsonBytes, type StreamItem, toJsonBytes } from '../records.js';
-import type { SourceKey } from '../source-key.js';
-
-/** Decodes a map, which is flat in RESP2 and a list of pairs in rkv's client. */
-const toProperties = (reply: unknown[]): Record<string, unknown> =>
-  Object.fromEntries(Array.isArray(reply[0]) ? (reply as [Buffer, unknown][]) : toPairs(reply));
+import { type SourceKey, toProperties } from '../source-key.js';
 
 /** Pages through rows that start with a stream ID. Exclusive ranges would need Redis 6.2. */
 async function* byId<Row extends [Buffer, ...unknown[]]>(
