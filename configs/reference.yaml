@@ -213,6 +213,10 @@ sentinelMasterName: mymaster
 # text or null · dynamic · --notify-keyspace-events · RKV_NOTIFY_KEYSPACE_EVENTS
 notifyKeyspaceEvents: null
 
+# The syntax of a search query that has no DIALECT: 1 or 2.
+# an integer from 1 to 2 · dynamic · --search-default-dialect · RKV_SEARCH_DEFAULT_DIALECT
+searchDefaultDialect: 1
+
 # Add commands that take this many microseconds to the slow log. -1 disables it.
 # an integer from -1 to 9007199254740991 · dynamic · --slowlog-threshold-us · RKV_SLOWLOG_THRESHOLD_US
 slowlogThresholdUs: 10000
