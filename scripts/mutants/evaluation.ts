@@ -97,7 +97,7 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: WRITE_QUEUE,
-        find: '(entry?.batches.at(-1)?.clears.length ?? 0) > 0',
+        find: 'batch.clears.length > 0',
         replace: 'false',
       },
     ],

@@ -96,8 +96,8 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/participant/intent.ts',
-        find: 'const isShared = sharedKeys.length > 0;',
-        replace: 'const isShared = false;',
+        find: "sharedKeys.length > 0 ? 'shared' : state",
+        replace: 'state',
       },
     ],
     caughtBy: [shardTest('block writers'), scenario('keeps shared intents')],

@@ -24,6 +24,11 @@ const backdatingTest = (test: string): TestDetector => ({
   test,
 });
 
+const flushTest = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/flushes.test.ts',
+  test,
+});
+
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 
 const PARTICIPANT = 'src/kv/participant/participant.ts';
@@ -256,5 +261,31 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: [backdatingTest('an overflow')],
+  },
+  {
+    name: 'transactions: a flush hides its own writes',
+    edits: [{ file: 'src/kv/apply.ts', find: 'batch.flushId === undefined ?', replace: 'true ?' }],
+    caughtBy: [flushTest('keeps its own writes')],
+  },
+  {
+    name: 'transactions: a long command flushes again after its first chunk',
+    edits: [{ file: PARTICIPANT, find: '.filter((each) => !marked.has(each))', replace: '' }],
+    caughtBy: [flushTest('between its prepare and its resolve')],
+  },
+  {
+    name: 'transactions: a read passes the intent of a flush',
+    edits: [
+      {
+        file: 'src/kv/participant/lock-table.ts',
+        find: ' || isFlushed(lock.flushes, ref.database)',
+        replace: '',
+      },
+    ],
+    caughtBy: [flushTest('keeps its own writes')],
+  },
+  {
+    name: 'transactions: a flush stores its reply in one bucket',
+    edits: [{ file: 'src/cluster/txn/prepare.ts', find: 'isFlush ? items.keys() : ', replace: '' }],
+    caughtBy: [flushTest('follows a merge')],
   },
 ];

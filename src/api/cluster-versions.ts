@@ -39,6 +39,9 @@ export const SEARCH_CLUSTER_VERSION = 14;
 /** The metadata command `set-uid`. */
 export const UID_CLUSTER_VERSION = 15;
 
+/** Flush locks, intents that flush databases, and the write batches that commit them. */
+export const ATOMIC_FLUSH_CLUSTER_VERSION = 15;
+
 /**
  * In a cluster with users, nodes refuse peers that prove neither a certificate nor the shared secret.
  * Such a cluster does not rise to this version until all its nodes have registered a common credential.

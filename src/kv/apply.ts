@@ -96,7 +96,9 @@ export function applyBatches(
       for (const listener of commitListeners) listener.onCommitted(committingId, writes);
     }
     for (const clear of clears) {
-      state.clearDatabase(clear.database, revision, clear);
+      const watermark =
+        batch.flushId === undefined ? revision : must(extra, 'a commit').keyRevision;
+      state.clearDatabase(clear.database, watermark, clear);
       watches.recordClear(clear, revision);
     }
     if (batch.watch !== undefined) watches.register(batch.watch, revision);

@@ -20,7 +20,7 @@ import type { IndexDefinition } from '../storage/store/index/types.js';
 import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions, WalkOptions } from './commands/keyspace.js';
 import type { ListedExpiries } from './expiry-filter.js';
-import type { Absence, SourceKey } from './handler/source.js';
+import type { Absence, FlushTarget, SourceKey } from './handler/source.js';
 import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './participant/intent.js';
 import type { Request } from './request.js';
 import type { AggregatePart, ShardOptions } from './search/aggregate/plan.js';
@@ -134,6 +134,8 @@ export type Operation =
       /** If false, waits only for intents. */
       readonly waits: boolean;
       readonly ranges: readonly KeyIdRange[];
+      /** The databases to lock exclusively. `ranges` must cover them. */
+      readonly flushes?: readonly FlushTarget[] | undefined;
       /** Whether a nearly full disk rejects the lock. The later operations must succeed regardless. */
       readonly growsData: boolean;
       /** Default: `writer`. A reader may need exclusive locks too. */
@@ -189,6 +191,10 @@ export type Operation =
       readonly leaseMs: number;
       /** All of the attempt's buckets. Null for a read, which only checks that it holds the grant. */
       readonly participants: Uint8Array | null;
+      /** Set if the attempt flushes databases. See the intent's fields of the same names. */
+      readonly flush?:
+        | { readonly flushes: readonly FlushTarget[]; readonly watermark: Revision }
+        | undefined;
       readonly items: readonly PrepareItem[];
     }
   /** Applies or drops the intents, and releases all locks. A long command's chunks go first, a few at a time. */

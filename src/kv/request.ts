@@ -282,6 +282,9 @@ export const isPublishRequest = (
 ): request is CommandRequest & { readonly name: 'publish' | 'spublish' } =>
   request.kind === 'command' && request.spec.group === 'pubsub';
 
+export const isFlushCommand = (request: Request): boolean =>
+  request.kind === 'command' && (request.name === 'flushdb' || request.name === 'flushall');
+
 /** Groups do not nest, and any other request is like a group of one. */
 export const membersOf = (request: Request): readonly SingleRequest[] =>
   request.kind === 'group' ? request.members : [request];

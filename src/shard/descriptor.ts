@@ -134,3 +134,13 @@ export const emptyDescriptor = (shard: GroupId, replica: ReplicaId): Descriptor 
   state: 'installing',
   mergeState: NOT_MERGING,
 });
+
+/** Joins distinct buckets, in any order, into as few ranges as possible, in ascending order. */
+export function toBucketRanges(buckets: readonly number[]): BucketRange[] {
+  const ranges: BucketRange[] = [];
+  for (const bucket of buckets.toSorted((a, b) => a - b)) {
+    const adjacent = ranges.at(-1)?.last === bucket - 1 ? ranges.pop() : undefined;
+    ranges.push({ first: adjacent?.first ?? bucket, last: bucket });
+  }
+  return ranges;
+}

@@ -345,20 +345,27 @@ it('brings back the settings that do not depend on machines, and reports the oth
   expect(await redis.config('GET', 'maxclients')).toEqual(['maxclients', '600']);
 });
 
-it('restores the settings from an archive, and needs --at after a flush inside MULTI', async () => {
-  const archive = sandbox.path('archive');
+it.each([
+  ['a flush inside MULTI', 'FLUSHALL', 'follows a FLUSHALL'],
+  ['a mass deletion', 'DEL a b', 'fell from 2 to 0'],
+])('restores the settings from an archive, and needs --at after %s', async (_, loss, doubt) => {
+  const [name = '', ...keys] = loss.split(' ');
+  const archive = sandbox.path(`archive-${name}`);
   await redis.mset('a', 1, 'b', 2);
   const archiver = sandbox.start(['backup', 'follow', archive, ...endpoints()]);
   const closed = once(archiver, 'close');
   await waitFor('the full backup', () => existsSync(join(archive, 'chain-000001/full.stored')));
   await redis.config('SET', 'notify-keyspace-events', 'Kg');
-  await redis.multi().flushall().exec();
+  await redis
+    .multi()
+    .call(name, ...keys)
+    .exec();
   archiver.kill('SIGTERM');
   await closed;
   await redis.config('SET', 'notify-keyspace-events', '');
   expect(await backup('restore', archive)).toMatchObject({
     code: 7,
-    stderr: expect.stringContaining('fell from 2 to 0'),
+    stderr: expect.stringContaining(doubt),
   });
   expect(await notifications()).toBe('');
   await succeed('restore', archive, '--at', 'latest');

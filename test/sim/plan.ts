@@ -48,6 +48,7 @@ const FEATURE_RATES = {
   nemesis: 400,
   instants: 250,
   'popular key': 300,
+  flushes: 300,
 };
 export type Feature = keyof typeof FEATURE_RATES;
 export const FEATURES = Object.keys(FEATURE_RATES) as Feature[];

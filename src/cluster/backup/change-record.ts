@@ -50,10 +50,9 @@ const BARE_POINT: ChangeBatch = { endsAtPoint: true, clears: NONE, flushId: null
 /** Whether a transaction may have applied some of its writes, but not all. */
 function hasUnappliedWrites({ intents, chunks }: LockTable): boolean {
   for (const [id, parts] of intents)
-    if (
-      parts.some(({ state, keys }) => state === 'prepared' && (keys.length > 0 || chunks.has(id)))
-    )
-      return true;
+    for (const { state, keys, flushes } of parts)
+      if (state === 'prepared' && (keys.length > 0 || flushes !== undefined || chunks.has(id)))
+        return true;
   return false;
 }
 
@@ -74,14 +73,16 @@ export function toChangeBatches(
   const changesLocks = batches.some(({ extra }) => extra !== undefined && extra.changes.length > 0);
   const endsAtPoint = entryEndsAtPoint && !changesLocks;
   const changes: ChangeBatch[] = [];
-  for (const { requestId, clears, extra, writes: allWrites } of batches) {
+  for (const batch of batches) {
+    const { requestId, clears, extra, writes: allWrites } = batch;
     const writes = allWrites.every(isBackedUp) ? allWrites : allWrites.filter(isBackedUp);
     if (writes.length + clears.length === 0) continue;
-    // The clears of a restore come with a change to its marker.
-    const isFlush = clears.length > 0 && extra === undefined;
-    // In the only shard, a flush waits for all intents, so no transaction is partly applied before it.
-    if (isFlush && isOnlyShard) changes.push(BARE_POINT);
-    const flushId = isFlush ? `${requestId?.session} ${requestId?.sequence}` : null;
+    // The clears of a restore or of a transaction have extra effects.
+    const isDirectFlush = clears.length > 0 && extra === undefined;
+    // In the only shard, such a flush waits for all intents, so no transaction is partly applied before it.
+    if (isDirectFlush && isOnlyShard) changes.push(BARE_POINT);
+    const flushId =
+      batch.flushId ?? (isDirectFlush ? `${requestId?.session} ${requestId?.sequence}` : null);
     changes.push({ endsAtPoint, clears, flushId, writes });
   }
   if (entryEndsAtPoint && changesLocks) changes.push(BARE_POINT);

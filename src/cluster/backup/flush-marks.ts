@@ -6,11 +6,11 @@
  * Nodes cannot call the archiver, and do not know which of them it polls. Suppose that it polls node 1,
  * and a client sends FLUSHALL to node 2:
  *
- * 1. Node 2 calls `awaitMark` on all live nodes. The flush has reached no shard, and holds no lock.
+ * 1. Node 2 calls `awaitMark` on all live nodes. The flush has written nothing, and holds no lock.
  * 2. Node 3 has not heard from the archiver lately, and declines at once. Node 1 keeps the call open.
  * 3. Node 1's next reply to the archiver says that a flush is waiting.
  * 4. The archiver asks node 1 for a mark. When that succeeds, node 1 answers the call, and node 2
- *    routes the flush.
+ *    runs the flush.
  *
  * Node 2 cannot take the mark itself. The archiver may meanwhile have read beyond the mark's position,
  * and a point must be a prefix of what it has read.
@@ -20,6 +20,9 @@
  * @see docs/internals/archive.md#the-mark-before-a-flush
  */
 import { MAX_FLUSH_WAIT_MS } from '../../api/archive.js';
+import type { Clock } from '../../common/clock.js';
+import type { MonoMs } from '../../common/time.js';
+import { Phase, type Trace } from '../../common/trace.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { ClusterContext } from '../context.js';
 import { isArchiverRunning } from '../metadata/archive-lease.js';
@@ -57,12 +60,11 @@ export class FlushMarks {
     });
   }
 
-  /** Whether a flush should call `waitForMark`. With one shard, the state before it is always a point. */
+  /** Whether an archiver is running, so that `waitForMark` can succeed. */
   get isNeeded(): boolean {
     const { meta, raftStore } = this.#deps;
-    const { archive, shards } = meta.metadata;
-    if (this.#isStopped || shards.length <= 1 || !raftStore.clusterClock.trusted) return false;
-    return isArchiverRunning(archive, raftStore.clusterClock.now());
+    if (this.#isStopped || !raftStore.clusterClock.trusted) return false;
+    return isArchiverRunning(meta.metadata.archive, raftStore.clusterClock.now());
   }
 
   /**
@@ -123,4 +125,21 @@ export class FlushMarks {
     waits.add(end);
     return { ended, end };
   }
+}
+
+/**
+ * Delays a flush for a mark, and returns for how many milliseconds. A client's own deadline cannot move,
+ * so the wait leaves at least half of the time for the flush.
+ */
+export async function awaitMark(
+  marks: Pick<FlushMarks, 'waitForMark'>,
+  clock: Clock,
+  deadline: MonoMs,
+  trace: Trace | undefined,
+): Promise<number> {
+  const startedAt = clock.monotonic();
+  trace?.enter(Phase.archiveMark, startedAt);
+  await marks.waitForMark((deadline - startedAt) / 2);
+  trace?.enter(Phase.routing);
+  return clock.monotonic() - startedAt;
 }

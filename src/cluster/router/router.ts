@@ -1,7 +1,7 @@
 /**
  * Routes a validated request to the local or remote replicas of its shards. A request whose keys
  * span shards goes to the transaction coordinator. A keyspace-wide command runs on each shard
- * independently, and the replies are merged.
+ * independently, and the replies are merged. The exception is a flush, which is a transaction.
  *
  * A request's messages and keyspace events travel in its result, so the router publishes them only
  * after the commit, and never for a discarded attempt. The request completes once they are delivered.
@@ -30,7 +30,6 @@ import {
   type StepRunner,
   type Steps,
 } from '../../common/steps.js';
-import type { MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
@@ -38,6 +37,7 @@ import { CommandError } from '../../kv/handler/errors.js';
 import {
   type CommandRequest,
   groupRequest,
+  isFlushCommand,
   isPublishRequest,
   membersOf,
   namedKeys,
@@ -47,14 +47,15 @@ import {
 import type { Replied } from '../../kv/routing.js';
 import { contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
-import type { FlushMarks } from '../backup/flush-marks.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import type { AttemptDeps } from '../txn/attempt.js';
 import { Coordinator } from '../txn/coordinator.js';
+import { ALL_BUCKETS } from '../txn/key-query.js';
 import { KnownRevisions } from '../txn/known-revisions.js';
 import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
 import { Resolver } from '../txn/resolver.js';
 import { deadlineAfter } from './deadline.js';
+import { FlushRouter } from './flush-router.js';
 import { OperationClient } from './operation-client.js';
 import { hasOmittedReply, recoverReads } from './recover-reads.js';
 import { RoutingContext } from './routing-context.js';
@@ -70,12 +71,10 @@ type OnResult = (result: Result | RkvError) => void;
 interface Deps extends Omit<AttemptDeps, 'operations' | 'resolver' | 'revisions'> {
   readonly pubsub: AttemptDeps['pubsub'] & Pick<PubSub, 'isCutOffFromSubscribers'>;
   readonly scriptLog: ScriptLog;
-  readonly flushMarks: Pick<FlushMarks, 'isNeeded' | 'waitForMark'>;
 }
 
 const NO_BUCKETS: readonly number[] = [];
 const ISOLATED = new RkvError('NO_LEADER', 'this node cannot reach a majority of the cluster');
-const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
 export class ShardRouter implements Router {
   readonly operations: OperationClient;
@@ -85,7 +84,7 @@ export class ShardRouter implements Router {
   readonly #coordinator: Coordinator;
   readonly #pubsub: Deps['pubsub'];
   readonly #scriptLog: ScriptLog;
-  readonly #flushMarks: Deps['flushMarks'];
+  readonly #flushes: FlushRouter;
   readonly #scheduler: StepRunner;
   readonly #scans: Semaphore;
 
@@ -95,7 +94,6 @@ export class ShardRouter implements Router {
     this.spans = new SpanSampler((bucket) => routing.route(bucket)?.group);
     this.#pubsub = pubsub;
     this.#scriptLog = deps.scriptLog;
-    this.#flushMarks = deps.flushMarks;
     this.#scheduler = scheduler;
     this.#scans = new Semaphore(() => routing.clock.monotonic(), SCAN_CONCURRENCY);
     this.operations = new OperationClient(this.#context, scheduler);
@@ -107,6 +105,7 @@ export class ShardRouter implements Router {
       resolver,
       revisions: new KnownRevisions(),
     });
+    this.#flushes = new FlushRouter(this.#context, this.#coordinator, deps.flushMarks);
   }
 
   execute(original: Routed, done: Done): void {
@@ -206,6 +205,10 @@ export class ShardRouter implements Router {
       done(error.reply);
       return;
     }
+    if (isFlushCommand(command)) {
+      this.#flushes.execute({ ...routed, work: command }, done);
+      return;
+    }
     if (plan.kind === 'bucket') {
       const single = { ...routed, work: { ...command, buckets: undefined } };
       this.#send(single, plan.bucket, [], (result) => this.#finish(routed, result, done));
@@ -216,37 +219,13 @@ export class ShardRouter implements Router {
       plan.buckets && contains(requested, plan.buckets.first) ? plan.buckets : requested;
     const { isScan, merge } = plan;
     const work = { ...command, buckets };
-    const send = (deadline: MonoMs): void =>
-      scatterGather(
-        this.#context,
-        { ...routed, deadline, work },
-        isScan ? this.#scans : null,
-        (all) =>
-          done(
-            all instanceof RkvError
-              ? all
-              : merge((all as Replied<SingleResult>[]).map(({ reply }) => reply)),
-          ),
-      );
-    const isFlush = command.name === 'flushdb' || command.name === 'flushall';
-    if (isFlush && this.#flushMarks.isNeeded) void this.#waitForMark(routed).then(send);
-    else send(routed.deadline);
-  }
-
-  /**
-   * Lets the archiver take a mark before a flush, and returns the flush's deadline after that. A
-   * client's own deadline cannot move, so the wait leaves at least half of the time for the flush.
-   */
-  async #waitForMark(routed: Routed): Promise<MonoMs> {
-    const { clock } = this.#context.routing;
-    const startedAt = clock.monotonic();
-    routed.trace?.enter(Phase.archiveMark, startedAt);
-    await this.#flushMarks.waitForMark((routed.deadline - startedAt) / 2);
-    routed.trace?.enter(Phase.routing);
-    return deadlineAfter(routed, {
-      reason: 'archive-mark',
-      waitedMs: clock.monotonic() - startedAt,
-    });
+    scatterGather(this.#context, { ...routed, work }, isScan ? this.#scans : null, (all) =>
+      done(
+        all instanceof RkvError
+          ? all
+          : merge((all as Replied<SingleResult>[]).map(({ reply }) => reply)),
+      ),
+    );
   }
 
   #isPublishingWhileIsolated(work: Routed['work']): boolean {

@@ -29,6 +29,7 @@ import type { LockItem, ReadItem, ReadItemResult } from '../../kv/operation.js';
 import type { Revision } from '../../shard/ids.js';
 import type { TreeRef } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
+import type { FlushMarks } from '../backup/flush-marks.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import type { ItemOperation, OperationClient, SendOptions } from '../router/operation-client.js';
 import type { LocalShard, Routing } from '../router/routing-table.js';
@@ -48,6 +49,7 @@ export interface AttemptDeps {
   readonly revisions: KnownRevisions;
   readonly scheduler: StepRunner;
   readonly runCommand: RunCommand;
+  readonly flushMarks: Pick<FlushMarks, 'isNeeded' | 'waitForMark'>;
   readonly pubsub: Pick<PubSub, 'publish' | 'countReceivers'>;
 }
 

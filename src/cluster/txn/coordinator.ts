@@ -14,6 +14,7 @@ import { mapInSteps, runSliced } from '../../common/steps.js';
 import { Phase } from '../../common/trace.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import { declaredLocks } from '../../kv/participant/declared-locks.js';
+import { awaitMark } from '../backup/flush-marks.js';
 import type { Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
 import type { AttemptDeps } from './attempt.js';
@@ -36,7 +37,8 @@ const toFailure = (thrown: unknown): Outcome => ({ kind: 'failed', error: toRkvE
  * a group, which was queued only for the keys of its first member.
  */
 function leavesQueue({ footprint, memberIds, isContended }: Transaction, { kind }: Outcome) {
-  if (kind !== 'conflict') return kind === 'busy' || kind === 'over-budget';
+  if (kind !== 'conflict')
+    return kind === 'busy' || kind === 'over-budget' || kind === 'needs-mark';
   return footprint.hasGrown === true || (memberIds !== null && !isContended);
 }
 
@@ -117,6 +119,10 @@ export class Coordinator {
       if (transition.kind === 'done') {
         if (txn.identity.kind === 'in-doubt') txn.identity.release();
         return worker?.finish(transition.response) ?? transition.response;
+      }
+      if (outcome.kind === 'needs-mark') {
+        const { routing, flushMarks } = this.#deps;
+        txn.onMarkAwaited(await awaitMark(flushMarks, routing.clock, txn.deadline, trace));
       }
       trace?.enter(outcome.kind === 'busy' ? Phase.blockedByLongCommand : Phase.locks);
       if (transition.delayMs > 0) await sleep(this.#deps.routing.clock, transition.delayMs);

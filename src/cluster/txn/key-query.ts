@@ -7,14 +7,15 @@ import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/
 import type { MonoMs } from '../../common/time.js';
 import { mergePages, type ScanOptions, type WalkOptions } from '../../kv/commands/keyspace.js';
 import type { ExpiryFilter } from '../../kv/expiry-filter.js';
-import type { KeyQuery, KeyQueryResult, KeyWalk } from '../../kv/handler/source.js';
+import type { FlushTarget, KeyQuery, KeyQueryResult, KeyWalk } from '../../kv/handler/source.js';
 import type { OperationResults } from '../../kv/operation.js';
 import { type KeyIdRange, toKeyId } from '../../kv/participant/intent.js';
+import { databaseRange } from '../../kv/participant/lock-scope.js';
 import { decodePosition, type ScanPosition } from '../../kv/scan-cursor.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { OperationClient, RangeOperation } from '../router/operation-client.js';
 
-const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
+export const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
 /** Equal for queries that have the same result. */
 export const queryId = (query: KeyQuery): string => JSON.stringify(query);
@@ -22,8 +23,13 @@ export const queryId = (query: KeyQuery): string => JSON.stringify(query);
 /** Every bucket stores the range, so longer bounds are widened, but never beyond a user's key pattern. */
 const MAX_BOUND_BYTES = MAX_PATTERN_BYTES;
 
+export const flushTarget = ({ database, flush }: KeyQuery): FlushTarget =>
+  flush === 'all' ? null : database;
+
 /** Covers the keys whose creation or deletion could change the result. */
-export function lockedRange({ database, from, to }: KeyQuery): KeyIdRange {
+export function lockedRange(query: KeyQuery): KeyIdRange {
+  if (query.flush !== undefined) return databaseRange(flushTarget(query));
+  const { database, from, to } = query;
   const isTooLong = to !== null && to.length > MAX_BOUND_BYTES;
   const end = isTooLong ? prefixRange(to.slice(0, MAX_BOUND_BYTES)).to : to;
   return [

@@ -34,6 +34,7 @@ import { errorReply } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
@@ -49,7 +50,6 @@ import type {
   ReadItem,
   ReadItemResult,
 } from '../../kv/operation.js';
-import type { KeyIdRange } from '../../kv/participant/intent.js';
 import type { Refusal } from '../../kv/participant/participant.js';
 import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
@@ -62,9 +62,9 @@ import {
 } from './attempt.js';
 import { AttemptClock, type RerunReason } from './attempt-clock.js';
 import { DiskSpaceCheck } from './disk-space-check.js';
-import { runQuery } from './key-query.js';
+import { ALL_BUCKETS, runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_TOTAL_RANGES } from './limits.js';
-import { LockedRanges } from './locked-ranges.js';
+import { LockedRanges, type NewRanges } from './locked-ranges.js';
 import { chooseLockingPolicy, type LockingPolicy } from './locking-policy.js';
 import { addReplies, addWrites, type PrepareDraft, refusalOutcome } from './prepare.js';
 import type { Access, Fetched } from './remote-source.js';
@@ -90,13 +90,12 @@ export interface LockingOptions {
   onListed(keys: readonly ByteKey[]): void;
 }
 
-interface LockRequest {
+interface LockRequest extends Partial<NewRanges> {
   readonly access: Access;
   /** Locked and read. */
   readonly keys?: readonly ReadItem[];
   /** Further buckets in which to get or renew a grant, although they hold none of the keys. */
   readonly buckets?: readonly number[];
-  readonly ranges?: readonly KeyIdRange[];
 }
 
 interface LockedBucket {
@@ -184,7 +183,7 @@ export class LockingAttempt extends Attempt {
     // Staging needs a log entry, so it cannot be synchronous.
     if (shard === null || this.#policy.staging !== 'none' || this.failure !== null) return null;
     const items = [item];
-    const answer = shard.lockNow(this.#lockOperation(items, [], access));
+    const answer = shard.lockNow(this.#lockOperation(items, { ranges: [] }, access));
     if (!answer?.grant) return null;
     const [result] = this.#onLockAnswer(answer, items, access);
     if (!result || this.failure !== null) return null;
@@ -214,7 +213,7 @@ export class LockingAttempt extends Attempt {
       keys: items,
       // The primary bucket stores the reply, so it takes part even if the request has no key.
       buckets: isStart ? [this.txn.request.work.primaryBucket] : [],
-      ranges: isStart ? this.#addRanges(fetch.queries) : [],
+      ...(isStart && this.#addRanges(fetch.queries)),
     });
     if (this.failure !== null) return null;
     const staged = this.#policy.staging === 'none' ? null : await this.#stageLocks(items, results);
@@ -238,10 +237,15 @@ export class LockingAttempt extends Attempt {
   /** Locks the query's range against phantoms, and then lists the keys that are alive at the attempt's time. */
   protected async query(query: KeyQuery): Promise<FetchedData> {
     if (!this.#ranges.coversQuery(query)) {
-      await this.#lock({ access: 'acquire', ranges: this.#addRanges([query]) });
+      await this.#lock({ access: 'acquire', ...this.#addRanges([query]) });
       await this.#countLocksFromNow();
     }
     if (this.failure !== null) return null;
+    if (query.flush !== undefined) {
+      // A flush lock cannot be staged, so readers would pass it. See rule 3 of `AttemptClock`.
+      const needsKeyLocks = this.#policy.staging === 'all';
+      return { listed: { keys: [], needsKeyLocks, expiresAt: Infinity } };
+    }
     this.hasStartedQuery = true;
     const { deadline, onListed } = this.#options;
     const filter = new ExpiryFilter(this.time.now);
@@ -264,13 +268,14 @@ export class LockingAttempt extends Attempt {
    *
    * @returns Unless the attempt has failed: a result for each key, and each shard's `lastUse`.
    */
-  async #lock({ access, keys = [], buckets = [], ranges = [] }: LockRequest) {
+  async #lock({ access, keys = [], buckets = [], ranges = [], flushes }: LockRequest) {
+    if (flushes !== undefined) await this.#awaitAllShards();
     const items: LockItem[] = [...keys];
     // Keys are hashed, so a range is locked in every bucket. An item without a key asks for a
     // grant in its bucket, which the first key's bucket gets anyway.
     for (const bucket of ranges.length > 0 ? Array(BUCKETS).keys() : buckets)
       if (bucket !== keys[0]?.bucket) items.push({ bucket });
-    const operation = this.#lockOperation(items, ranges, access);
+    const operation = this.#lockOperation(items, { ranges, flushes }, access);
     const results = new ResultsByItem();
     const lastUses: EpochMs[] = [];
     const onAnswer = (answer: LockAnswer, own: readonly LockItem[]): void => {
@@ -284,10 +289,23 @@ export class LockingAttempt extends Attempt {
     return { results: results.inOrderOf(keys), lastUses };
   }
 
+  /**
+   * Waits until every shard has answered a read. A flush lock stops all writes to its database. If one
+   * shard had no leader, each try of a flush would otherwise stall the other shards for a whole lease.
+   */
+  async #awaitAllShards(): Promise<void> {
+    if (this.failure !== null) return;
+    const read = { kind: 'count-keys', database: 0, buckets: ALL_BUCKETS } as const;
+    await this.deps.operations.broadcast(read, this.nextDeadline()).catch((error: unknown) => {
+      // A restore refuses the read. It is for the lock to say whether this request may go on.
+      if (!(error instanceof RkvError) || error.code !== 'RESTORING') throw error;
+    });
+  }
+
   /** Also records the items' buckets for `abort`. */
   #lockOperation(
     items: readonly LockItem[],
-    ranges: readonly KeyIdRange[],
+    { ranges, flushes }: NewRanges,
     access: Access,
   ): OperationOf<'lock'> {
     // Other attempts wait for an intent in any order. That is free of deadlocks only because the intent's
@@ -306,6 +324,7 @@ export class LockingAttempt extends Attempt {
       isLong: isLong || undefined,
       growsData: isAcquiring && this.#diskSpace.refusesLocksIfLow,
       ranges,
+      flushes,
       items,
       waits: isAcquiring && this.#waitsForNextLock(),
       waitingSince: this.txn.waitingSince,
@@ -359,8 +378,10 @@ export class LockingAttempt extends Attempt {
   }
 
   /** Returns the ranges that the queries need and that are not locked yet. */
-  #addRanges(queries: readonly KeyQuery[]): KeyIdRange[] {
+  #addRanges(queries: readonly KeyQuery[]): NewRanges {
     const added = this.#ranges.add(queries, this.txn.request.authority);
+    if (added.flushes !== undefined && this.txn.mayWaitForMark && this.deps.flushMarks.isNeeded)
+      this.fail({ kind: 'needs-mark' });
     if (this.#ranges.size > MAX_TOTAL_RANGES)
       this.fail({ kind: 'stopped', reply: TOO_MANY_RANGES });
     return added;
@@ -488,11 +509,11 @@ export class LockingAttempt extends Attempt {
    * Commits a write. For a read, confirms that the locks were held and that what it saw has committed.
    * Either way, it then starts to release the locks. No other call may be in progress.
    *
-   * @param hasWrites - Whether there are mutations, in `writes` or in staged chunks.
+   * @param hasMutations - Whether there are any, in `writes` or in staged chunks.
    */
   async prepare(
-    { result, writes }: Omit<Execution, 'kind'>,
-    hasWrites: boolean,
+    { result, writes, flushes }: Omit<Execution, 'kind'>,
+    hasMutations: boolean,
     deadline: MonoMs,
   ): Promise<Outcome> {
     this.#assertMayPrepare();
@@ -500,6 +521,10 @@ export class LockingAttempt extends Attempt {
     if (revocation !== null) return this.abort().then(() => revocation);
     const { id, logsIntent } = this.#options;
     const identity = logsIntent ? this.#identityForPrepare() : null;
+    // No flushed key is above the revision at which its shard granted the flush lock.
+    const watermark = (this.revision - 1) as Revision;
+    const flush = flushes?.length ? { flushes, watermark } : undefined;
+    const hasWrites = hasMutations || flush !== undefined;
     const drafts = this.#draftPrepare(hasWrites);
     addWrites(drafts, writes, this.revision);
     if (identity) addReplies(drafts, this.txn, identity.requestId, result);
@@ -513,7 +538,7 @@ export class LockingAttempt extends Attempt {
     };
     this.#hasSentPrepare = true;
     await this.send(
-      { kind: 'prepare', id, leaseMs, participants, items },
+      { kind: 'prepare', id, leaseMs, participants, flush, items },
       (answer, own) => {
         if (answer.outcome === 'prepared') votes.preparedBuckets += own.length;
         else votes.refusals.push(answer);
@@ -525,7 +550,8 @@ export class LockingAttempt extends Attempt {
     const outcome = this.#conclude(votes, identity, result, hasWrites);
     this.txn.request.trace?.enter(Phase.replication);
     // Applying chunks takes long, and the client's next command would only wait for these keys.
-    if (this.#policy.isLong) await resolved;
+    // Likewise after a flush, which a client also expects to see in statistics that wait for no lock.
+    if (this.#policy.isLong || flush !== undefined) await resolved;
     return outcome;
   }
 
@@ -549,7 +575,7 @@ export class LockingAttempt extends Attempt {
     result: Execution['result'],
     hasWrites: boolean,
   ): Outcome {
-    const refused = refusalOutcome(votes.refusals, identity?.requestId, this.#ranges.size > 0);
+    const refused = refusalOutcome(votes.refusals, identity?.requestId, this.hasStartedQuery);
     let outcome: Outcome = refused ?? this.failure ?? { kind: 'committed', result };
     if (identity && hasWrites && votes.hasLostAnswer && outcome.kind !== 'committed')
       outcome = { kind: 'unknown', identity };

@@ -13,6 +13,7 @@ import { mutationBytes } from '../../kv/handler/source.js';
 import type { PrepareItem } from '../../kv/operation.js';
 import type { IntentReply, IntentWrite } from '../../kv/participant/intent.js';
 import type { Refusal } from '../../kv/participant/participant.js';
+import { isFlushCommand } from '../../kv/request.js';
 import { toStoredResult } from '../../kv/sessions/stored-result.js';
 import type { Revision } from '../../shard/ids.js';
 import { BYTES_PER_KEY } from '../router/operation-client.js';
@@ -58,7 +59,11 @@ export function addReplies(
   const add = (reply: IntentReply) =>
     must(items.get(reply.bucket), 'a lock in a primary bucket').replies.push(reply);
   const result = toStoredResult(work, fullResult);
-  add({ requestId, bucket: work.primaryBucket, result });
+  // Another try of a flush may run without a coordinator, and clears each bucket that lacks its reply.
+  const isFlush =
+    work.kind === 'batch' && work.members.length === 1 && work.members.every(isFlushCommand);
+  for (const bucket of isFlush ? items.keys() : [work.primaryBucket])
+    add({ requestId, bucket, result });
   for (const { index, ...member } of memberIds ?? []) {
     const own = isGroupResult(result) ? result.memberResults[index] : undefined;
     if (own !== undefined) add({ ...member, result: fromRecorded(own) });

@@ -12,6 +12,7 @@ import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { companionsIn } from '../../kv/companions.js';
 import { hasWritingScript } from '../../kv/participant/declared-locks.js';
+import { isImportBatch } from '../../kv/request.js';
 import { deadlineAfter } from '../router/deadline.js';
 import type { Routing } from '../router/routing-table.js';
 import { BUSY } from '../router/shard-request.js';
@@ -69,6 +70,8 @@ export type Outcome =
   | { readonly kind: 'key-expired'; readonly hasListedKeys: boolean }
   /** A key that was locked in shared mode was written by the handler, or has expired. */
   | { readonly kind: 'needs-exclusive' }
+  /** The handler flushes a database, and the archiver should first take a mark. */
+  | { readonly kind: 'needs-mark' }
   /** A long command was canceled or exceeded a limit. */
   | { readonly kind: 'stopped'; readonly reply: ErrorReply }
   | { readonly kind: 'unknown'; readonly identity: InDoubt }
@@ -117,6 +120,8 @@ export class Transaction {
   staging: Staging = 'none';
   /** When the request first waited for a long command, or became one. Leaders rank waiters by it. */
   waitingSince: EpochMs | undefined;
+  /** Whether a flush would still have to wait for an archive's mark. */
+  mayWaitForMark: boolean;
   readonly #environment: Environment;
   readonly #timeoutMs: number;
   #identity: Identity;
@@ -142,6 +147,8 @@ export class Transaction {
     this.seed = seed;
     this.memberIds = memberIds;
     this.mode = this.#firstMode();
+    // An archive has no points during an import.
+    this.mayWaitForMark = !isImportBatch(request.work);
     this.sharesLocks = !hasWritingScript(request.work);
     const isLarge = request.work.bytes >= LARGE_REQUEST_BYTES && memberIds === null;
     this.leaseMs = isLarge ? LONG_TXN_LEASE_MS : TXN_LEASE_MS;
@@ -203,6 +210,9 @@ export class Transaction {
       case 'needs-exclusive':
         this.sharesLocks = false;
         return this.#retryConflict();
+      case 'needs-mark':
+        this.mayWaitForMark = false;
+        return mayDissolve ? done(DISSOLVED) : RETRY_NOW;
       case 'lease-expired':
         this.leaseMs = LONG_TXN_LEASE_MS;
         return mayDissolve ? done(DISSOLVED) : this.#retryConflict();
@@ -248,6 +258,13 @@ export class Transaction {
     this.#attemptPrepareBy = this.prepareBy;
   }
 
+  /** Gives the request back the time that it has waited for a mark, if its deadline may move. */
+  onMarkAwaited(waitedMs: number): void {
+    const current = { deadline: this.deadline, requester: this.request.requester };
+    this.#postponeTo(deadlineAfter(current, { reason: 'archive-mark', waitedMs }));
+    this.#attemptPrepareBy = this.prepareBy;
+  }
+
   /** Takes any extra time that `RebalanceGrace` gives the request. */
   extendDeadline(): void {
     if (this.mode.kind === 'worker') return;
@@ -261,6 +278,10 @@ export class Transaction {
         targets: footprint.keys,
       },
     );
+    this.#postponeTo(deadline);
+  }
+
+  #postponeTo(deadline: MonoMs): void {
     if (deadline <= this.deadline) return;
     this.prepareBy = (this.prepareBy + deadline - this.deadline) as MonoMs;
     this.deadline = deadline;

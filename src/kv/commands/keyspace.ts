@@ -1,16 +1,12 @@
 /**
  * Keyspace-wide commands. On its own, such a command follows a plan: the shards run it without a `Txn`,
- * and their replies are merged. In MULTI or a script, its handler runs instead and locks a key range.
+ * and their replies are merged. In MULTI or a script, its handler runs instead and locks a key range. So does
+ * that of a flush that spans shards.
  */
 
 import { literalPrefix } from '../../api/glob.js';
 import { keyRange, prefixRange } from '../../api/key-range.js';
-import {
-  MAX_KEY_BYTES,
-  MAX_REPLY_BYTES,
-  MAX_USER_DATABASE,
-  MAX_VALUE_BYTES,
-} from '../../api/limits.js';
+import { MAX_KEY_BYTES, MAX_REPLY_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import {
   errorReply,
   ITEM_OVERHEAD_BYTES,
@@ -211,8 +207,6 @@ function randomKey(txn: Txn): Reply {
   return fromByteKey(candidates[txn.random.below(candidates.length)] as ByteKey);
 }
 
-const USER_DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) => database);
-
 const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpec => ({
   name,
   arity: -1,
@@ -220,8 +214,6 @@ const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpe
   since: '1.0.0',
   complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
   summary,
-  differs:
-    'Atomic per shard, not across shards. In MULTI or a script it is atomic, and deletes key by key.',
   accesses: () => [{ kind: 'write-all' }],
   plan(args) {
     checkFlushMode(args);
@@ -229,10 +221,7 @@ const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpe
   },
   handler(txn, args) {
     checkFlushMode(args);
-    // Expired keys are deleted too, since DBSIZE counts them.
-    for (const database of name === 'flushall' ? USER_DATABASES : [txn.database])
-      for (const key of txn.scanKeys(prefixRange(''), database, true))
-        txn.key(fromByteKey(key), database).delete();
+    txn.flush(name === 'flushall' ? null : txn.database);
     if (name === 'flushall' || txn.database === 0) new Catalog(txn).clear();
     return OK;
   },

@@ -114,6 +114,11 @@ export interface WriteBatch {
   readonly revision: Revision;
   readonly writes: readonly KeyWrite[];
   readonly clears: readonly DatabaseClear[];
+  /**
+   * Set if `clears` are a transaction's flush, to the same value in all its shards. They then hide only the
+   * keys up to `extra.keyRevision`, since the transaction's own writes may have a revision below the shard's.
+   */
+  readonly flushId?: string | undefined;
   readonly extra?: ExtraEffects | undefined;
   readonly watch?: WatchRegistration | undefined;
   /**

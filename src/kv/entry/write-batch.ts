@@ -42,6 +42,7 @@ const HAS_REQUEST_ID = 1;
 const HAS_EXTRA = 2;
 const HAS_WATCH = 4;
 const OMITS_INTENT_DATA = 8;
+const HAS_FLUSH_ID = 16;
 
 // Flags of a key write.
 const PATCHED = 1;
@@ -93,8 +94,9 @@ const WATCH = struct<WatchRegistration>({
 });
 
 /** Returns an upper bound on the encoded size of a batch. */
-export function batchBytes({ replies, writes, clears, extra, watch }: WriteBatch): number {
-  let size = 64 + 4 * clears.length;
+export function batchBytes(batch: WriteBatch): number {
+  const { replies, writes, clears, flushId, extra, watch } = batch;
+  let size = 64 + 4 * clears.length + (flushId?.length ?? 0);
   if (extra !== undefined) for (const change of extra.changes) size += changeBytes(change);
   if (watch !== undefined) size += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) size += 32 + replyBytes(reply);
@@ -118,7 +120,8 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
       (batch.requestId ? HAS_REQUEST_ID : 0) |
         (omitsData ? OMITS_INTENT_DATA : 0) |
         (batch.extra ? HAS_EXTRA : 0) |
-        (batch.watch ? HAS_WATCH : 0),
+        (batch.watch ? HAS_WATCH : 0) |
+        (batch.flushId === undefined ? 0 : HAS_FLUSH_ID),
     );
     if (batch.requestId !== null) writeRequestId(out, batch.requestId, sessions);
     const replies = omitsData ? [] : batch.replies;
@@ -131,6 +134,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
     out.varint(batch.writes.length);
     for (const write of batch.writes) writeKey(out, write, omitsData ? 'data' : 'nothing');
     CLEARS.write(out, batch.clears);
+    if (batch.flushId !== undefined) out.text(batch.flushId);
     if (batch.extra !== undefined) EXTRA.write(out, batch.extra);
     if (batch.watch !== undefined) WATCH.write(out, batch.watch);
   }
@@ -140,7 +144,7 @@ export function readBatches(reader: ByteReader): readonly WriteBatch[] {
   const sessions: string[] = [];
   return reader.list(() => {
     const flags = reader.byte();
-    if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | OMITS_INTENT_DATA))
+    if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | OMITS_INTENT_DATA | HAS_FLUSH_ID))
       throw new MalformedRecord(`batch flags ${flags}`);
     return {
       requestId: flags & HAS_REQUEST_ID ? readRequestId(reader, sessions) : null,
@@ -148,6 +152,7 @@ export function readBatches(reader: ByteReader): readonly WriteBatch[] {
       revision: revision(reader.varint()),
       writes: reader.list(readKey),
       clears: CLEARS.read(reader),
+      flushId: flags & HAS_FLUSH_ID ? reader.text() : undefined,
       extra: flags & HAS_EXTRA ? EXTRA.read(reader) : undefined,
       watch: flags & HAS_WATCH ? WATCH.read(reader) : undefined,
       intentData: flags & OMITS_INTENT_DATA ? 'omitted' : undefined,

@@ -15,12 +15,12 @@
 
 import { MAX_BATCH_BYTES } from '../../api/limits.js';
 import { fromRecorded, OK, type RecordedResult, type Result, toRecorded } from '../../api/reply.js';
-import type { RequestId } from '../../api/request.js';
+import { isSameRequest, type RequestId } from '../../api/request.js';
 import { MAX_NESTED_WATCH_PREFIXES } from '../../api/watch.js';
 import { unreachable } from '../../common/assert.js';
 import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import type { EpochMs } from '../../common/time.js';
-import { contains, hasAllBuckets } from '../../shard/descriptor.js';
+import { contains, hasAllBuckets, toBucketRanges } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
@@ -38,10 +38,11 @@ import {
 } from '../operation.js';
 import { declaredLocks } from '../participant/declared-locks.js';
 import { fromKeyId, type IntentReply, type KeyId, toKeyId } from '../participant/intent.js';
-import { conflictsWithClear, isConfinedTo, NO_LOCKS } from '../participant/lock-scope.js';
+import { clearScopeBehind, conflictsWithClear, NO_LOCKS } from '../participant/lock-scope.js';
 import { type Lock, LockTable } from '../participant/lock-table.js';
 import {
   type Blocked,
+  type CommittedFlush,
   type Effects,
   effects,
   hasKey,
@@ -150,6 +151,18 @@ function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly byte
     writes: full.writes.map((write) => ({ ...write, previous: undefined })),
   };
   return { batch, bytes: batchBytes(batch) };
+}
+
+/** A flush stores its reply in every bucket, and those replies are adjacent. Any other request has one. */
+function groupByRequest(all: readonly IntentReply[]) {
+  const groups: { requestId: RequestId; replies: BucketReply[] }[] = [];
+  for (const { requestId, bucket, result } of all) {
+    const last = groups.at(-1);
+    const own = { bucket, reply: toRecorded(result) };
+    if (last !== undefined && isSameRequest(requestId, last.requestId)) last.replies.push(own);
+    else groups.push({ requestId, replies: [own] });
+  }
+  return groups;
 }
 
 /**
@@ -556,21 +569,21 @@ export class Evaluator {
   }
 
   /**
-   * Makes a batch for each request's writes, and for each reply. The first batch carries the other
-   * effects. The coordinator, or the limits of a group, have bounded the size.
+   * Makes a batch for each flush, and then one for each request's writes or replies. The first of those
+   * carries the other effects. The coordinator, or the limits of a group, have bounded the size.
    */
   #acceptEffects(
     source: ShardSource,
     planned: Effects,
     outcome: Outcome = { kind: 'completed', result: planned.result },
   ): Evaluated {
-    const { changes, writes = NOTHING, replies = NOTHING, clears = NOTHING, minRevision } = planned;
-    const batches: WriteBatch[] = [];
-    let bytes = 0;
+    const { changes, writes = NOTHING, clears = NOTHING, minRevision } = planned;
+    const replies = groupByRequest(planned.replies ?? NOTHING);
+    const batches = planned.flushes?.map((flush) => this.#acceptFlush(flush)) ?? [];
+    let bytes = batches.reduce((sum, batch) => sum + batchBytes(batch), 0);
     const count = Math.max(writes.length, replies.length, Math.min(1, changes.length));
     for (let i = 0; i < count; i++) {
       const own = writes[i];
-      const reply = replies[i];
       // The coordinator chose the keys' revision, which this shard may have passed since. The
       // shard's own revision must still rise with each write, and never be below a key's.
       const keyRevision = own?.revision ?? minRevision ?? (0 as Revision);
@@ -578,11 +591,8 @@ export class Evaluator {
       const revision = Math.max(this.#revision + Number(isWrite), keyRevision) as Revision;
       source.beginWrites(revision);
       const fitted = fitBatch({
-        requestId: reply?.requestId ?? null,
-        replies:
-          reply === undefined
-            ? NOTHING
-            : [{ bucket: reply.bucket, reply: toRecorded(reply.result) }],
+        requestId: replies[i]?.requestId ?? null,
+        replies: replies[i]?.replies ?? NOTHING,
         revision,
         writes: own === undefined ? NOTHING : toKeyWrites(own.mutations, source),
         clears,
@@ -596,6 +606,22 @@ export class Evaluator {
     }
     for (const change of changes) this.#locks.propose(change);
     return { kind: 'evaluated', outcome, batches, bytes };
+  }
+
+  #acceptFlush({ id, watermark, clears }: CommittedFlush): WriteBatch {
+    const revision = Math.max(this.#revision + 1, watermark) as Revision;
+    const batch = {
+      requestId: null,
+      replies: NOTHING,
+      revision,
+      writes: NOTHING,
+      clears,
+      flushId: id,
+      extra: { changes: NOTHING, keyRevision: watermark },
+    };
+    this.#revision = revision;
+    this.#proposed.add(batch);
+    return batch;
   }
 
   #registerWatch(request: OperationOf<'watch-register'>, now: EpochMs): Evaluation {
@@ -639,12 +665,10 @@ export class Evaluator {
           (isOnlyShard && each.state === 'prepared') || conflictsWithClear(each, { database }),
       );
     if (lock === undefined) return null;
-    // If the holder may have begun in another database, more like it could follow and starve the flush.
-    const isConfined = database !== null && isConfinedTo(lock, database);
-    return { kind: 'blocked', lock, wants: { database: isConfined ? database : null } };
+    return { kind: 'blocked', lock, wants: clearScopeBehind(lock, [database]) };
   }
 
-  /** FLUSHDB and FLUSHALL. Clears the buckets that have no record of this request. */
+  /** FLUSHDB and FLUSHALL outside a transaction. Clears the buckets that have no record of this request. */
   #flush(source: ShardSource, command: CommandRequest, requestId: RequestId | null): Evaluation {
     const { now } = source;
     const buckets = coveredBuckets(command.buckets, this.#state.descriptor.range);
@@ -657,13 +681,10 @@ export class Evaluator {
     const blocked = this.#findFlushConflict(database);
     if (blocked !== null) return blocked;
     const replies: BucketReply[] = [];
-    const clears: DatabaseClear[] = [];
-    for (let bucket = buckets.first; bucket <= buckets.last; bucket++) {
-      if (this.#recordedReply(requestId, bucket) !== undefined) continue;
-      replies.push({ bucket, reply: OK });
-      const adjacent = clears.at(-1)?.last === bucket - 1 ? clears.pop() : undefined;
-      clears.push({ first: adjacent?.first ?? bucket, last: bucket, database });
-    }
+    for (let bucket = buckets.first; bucket <= buckets.last; bucket++)
+      if (this.#recordedReply(requestId, bucket) === undefined) replies.push({ bucket, reply: OK });
+    const ranges = toBucketRanges(replies.map(({ bucket }) => bucket));
+    const clears = ranges.map((range) => ({ ...range, database }));
     if (clears.length === 0) return withoutBatch(replied(FLUSHED));
     if (!this.#hasRoomForReply(requestId, OK, now)) return this.#sessionsFull();
     const dropsIndexes = (database ?? 0) === 0 && clears[0]?.first === CATALOG_KEY.bucket;

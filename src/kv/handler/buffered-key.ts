@@ -30,7 +30,13 @@ import {
 import { inNameOrder } from './bulk.js';
 import { CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
 import type { KeyspaceEvent, Notifier } from './events.js';
-import type { Mutation, SourceKey, TxnSource } from './source.js';
+import {
+  type FlushTarget,
+  isFlushed,
+  type Mutation,
+  type SourceKey,
+  type TxnSource,
+} from './source.js';
 import { type Element, type ElementRange, type Key, NONE, STRING, type Txn } from './txn.js';
 import type { UndoLog } from './undo-log.js';
 
@@ -131,8 +137,9 @@ const editSteps = ({ deleteCount, element, cells }: TreeEdit): number =>
 export class BufferedKey implements Key {
   readonly ref: KeyRef;
   readonly #txn: KeyOwner;
-  readonly #stored: SourceKey | null;
-  readonly #hasExpired: boolean;
+  /** Null if the source lacks the key, or the transaction has flushed its database. */
+  #stored: SourceKey | null;
+  #hasExpired: boolean;
   #state: KeyState;
   #isDirty = false;
   /** Set while the only write is the removal of the expired key. */
@@ -287,9 +294,14 @@ export class BufferedKey implements Key {
   }
 
   copyFrom(source: Key): void {
-    const from = this.#otherKey(source);
+    this.#copy(this.#otherKey(source));
+  }
+
+  /** @param from - May be this key. */
+  #copy(from: BufferedKey): void {
     const value = from.#load();
-    const { type, expiresAt, tree, nextElementExpiry, stringLength } = from.#state;
+    const tree = from.#tree();
+    const { type, expiresAt, nextElementExpiry, stringLength } = from.#state;
     if (tree === null) {
       this.#replace(newState(type, value, expiresAt));
       return;
@@ -298,7 +310,7 @@ export class BufferedKey implements Key {
     this.#replaceWithTree(type, value, expiresAt);
     Object.assign(this.#state, { nextElementExpiry, stringLength });
     // Charges for all leaves first, so that a run that is over budget ends before it builds the tree.
-    const items = Array.from((from.#tree() as Tree).contents(), (item) => {
+    const items = Array.from(tree.contents(), (item) => {
       this.#txn.charge(editSteps(appendEdit(item, 0)) - EDIT_STEPS);
       return item;
     });
@@ -468,6 +480,33 @@ export class BufferedKey implements Key {
   splice(index: number, deleteCount: number, value: Uint8Array): void {
     if (value.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
     this.#edit({ index, deleteCount, element: { name: '', value } });
+  }
+
+  /**
+   * Makes the key missing, as if it had never been stored or written.
+   *
+   * @returns A function that undoes this.
+   */
+  onFlushed(): () => void {
+    const [stored, hasExpired, state] = [this.#stored, this.#hasExpired, this.#state];
+    const [wasDirty, expiredRevision] = [this.#isDirty, this.#expiredRevision];
+    [this.#stored, this.#hasExpired, this.#state] = [null, false, MISSING];
+    [this.#isDirty, this.#expiredRevision] = [false, undefined];
+    this.#retain(MISSING);
+    return () => {
+      [this.#stored, this.#hasExpired, this.#state] = [stored, hasExpired, state];
+      [this.#isDirty, this.#expiredRevision] = [wasDirty, expiredRevision];
+      if (wasDirty) this.#retain(state);
+    };
+  }
+
+  /**
+   * Call for a key that survives a flush. MOVE passes on a collection's stored pages without copying them,
+   * so after `MOVE k 1` and `FLUSHDB`, the key in database 1 would refer to pages that the flush frees.
+   */
+  copyIfMovedFrom(flushed: FlushTarget): void {
+    const { base } = this.#state;
+    if (base !== null && isFlushed([flushed], base.database)) this.#copy(this);
   }
 
   /** Returns the net change to this key, or null if it was only read. Call once. */

@@ -1,7 +1,8 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
 
-import type { NameRange } from '../../api/key-range.js';
-import { MAX_REPLY_BYTES } from '../../api/limits.js';
+import { ATOMIC_FLUSH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { type NameRange, prefixRange } from '../../api/key-range.js';
+import { MAX_REPLY_BYTES, USER_DATABASES } from '../../api/limits.js';
 import {
   bulk,
   type ChannelMessage,
@@ -16,7 +17,7 @@ import {
   toRecorded,
 } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
-import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { needsClusterVersion } from '../../common/errors.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
@@ -41,11 +42,12 @@ import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './er
 import { Notifier } from './events.js';
 import { KeyListing } from './key-listing.js';
 import type { ReplyStream } from './reply-stream.js';
-import type { Mutation, TxnSource } from './source.js';
+import { type FlushTarget, isFlushed, type Mutation, type TxnSource } from './source.js';
 import type { Audience, FunctionLibrary, Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
 import { UndoLog } from './undo-log.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
+const NO_FLUSHES: readonly never[] = [];
 /** The memory of an open key, apart from its name and value. */
 const OPEN_KEY_BYTES = 256;
 
@@ -68,10 +70,15 @@ class KeyReporter {
     if (!this.#reads.has(key) && this.#fits(key, 1)) this.#reads.add(key);
   }
 
-  /** Returns null if there is nothing to report. */
-  finish(mutations: readonly Mutation[], source: TxnSource): KeyReport | null {
-    if (this.#bytes === 0 && mutations.length === 0) return null;
-    const reads = this.#bytes > MAX_REPORT_BYTES ? null : Array.from(this.#reads, bulk);
+  /**
+   * Returns null if there is nothing to report.
+   *
+   * @param hasFlushed - A flush names no keys, so the client must then drop its whole cache.
+   */
+  finish(mutations: readonly Mutation[], source: TxnSource, hasFlushed: boolean): KeyReport | null {
+    if (this.#bytes === 0 && mutations.length === 0 && !hasFlushed) return null;
+    const isIncomplete = hasFlushed || this.#bytes > MAX_REPORT_BYTES;
+    const reads = isIncomplete ? null : Array.from(this.#reads, bulk);
     const writes = mutations
       .filter(({ ref }) => this.#fits(ref.key, 3))
       .map(({ ref }) => [bulk(ref.key), ref.database] as const);
@@ -97,6 +104,13 @@ export type CompanionRun =
   /** The transaction must be discarded. Only the first `fittingCount` companions can run with it. */
   | { readonly kind: 'left-out'; readonly fittingCount: number };
 
+/** A flush that a transaction has run. */
+interface Flush {
+  readonly target: FlushTarget;
+  /** Restores the keys that were first opened after it, if it is rolled back. */
+  readonly undoLaterKeys: (() => void)[];
+}
+
 /** One attempt at a request. */
 export class BufferedTxn implements Txn, KeyOwner {
   readonly source: TxnSource;
@@ -110,6 +124,8 @@ export class BufferedTxn implements Txn, KeyOwner {
   steps = 0;
   /** The writes of a successful `run`. */
   mutations = NO_MUTATIONS;
+  /** What a successful `run` has flushed. That takes effect before `mutations`. */
+  flushes: readonly FlushTarget[] = NO_FLUSHES;
   /** Whether `call` has run a write command, even one that failed or changed nothing. */
   hasCalledWrite = false;
   readonly #seed: number;
@@ -124,6 +140,8 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly #keys: BufferedKey[] = [];
   /** By database and name. Omits the first key, so that most commands need no map. */
   readonly #keysByName: (NameMap<BufferedKey> | undefined)[] = [];
+  /** Oldest first. Omits a flush of databases that an earlier one covers. */
+  #flushes: readonly Flush[] = NO_FLUSHES;
   #listing: KeyListing | null = null;
   #reporter: KeyReporter | null = null;
   /** In an import batch, only the Redis server that is being followed decides what has expired. */
@@ -175,7 +193,8 @@ export class BufferedTxn implements Txn, KeyOwner {
     try {
       const result = this.#runRequest(request);
       this.#collectMutations();
-      const report = this.#reporter?.finish(request.isWrite ? this.mutations : [], this.source);
+      const written = request.isWrite ? this.mutations : [];
+      const report = this.#reporter?.finish(written, this.source, this.flushes.length > 0);
       return report ? { ...result, keyReport: report } : result;
     } catch (error) {
       if (error instanceof CommandError || error instanceof TxnAbortedError)
@@ -240,6 +259,9 @@ export class BufferedTxn implements Txn, KeyOwner {
 
   #collectMutations(): void {
     this.mutations = this.#keys.map((key) => key.mutation()).filter((each) => each !== null);
+    if (this.#flushes.length === 0) return;
+    const targets = this.#flushTargets;
+    this.flushes = targets.includes(null) ? [null] : targets;
   }
 
   #runBatch({ watched, members, importHeader }: BatchRequest): Reply {
@@ -310,7 +332,58 @@ export class BufferedTxn implements Txn, KeyOwner {
       this.#keysByName[database].set(key, opened);
     }
     this.#keys.push(opened);
+    if (this.#flushes.length > 0) this.#findFlush(database)?.undoLaterKeys.push(opened.onFlushed());
     return opened;
+  }
+
+  flush(target: FlushTarget): void {
+    if (this.source.clusterVersion < ATOMIC_FLUSH_CLUSTER_VERSION) {
+      for (const key of this.#openStoredKeys(target)) key.delete();
+      return;
+    }
+    const flush = target === null ? 'all' : 'database';
+    const locked = this.source.scanKeys({ database: target ?? 0, from: '', to: null, flush });
+    if (locked.needsKeyLocks) this.#openStoredKeys(target);
+    this.charge(KEY_STEPS * (1 + this.#keys.length));
+    for (const key of this.#keys) {
+      const wasFlushed = this.#findFlush(key.ref.database) !== undefined;
+      if (!isFlushed([target], key.ref.database)) key.copyIfMovedFrom(target);
+      else {
+        const undo = key.onFlushed();
+        // A repeated flush finds no stored key. Its undo is then like that of a write, and only the first is kept.
+        this.undoLog?.push(undo, wasFlushed ? key : undo);
+      }
+    }
+    const earlier = this.#flushes;
+    if (earlier.some((each) => each.target === null || each.target === target)) return;
+    const added: Flush = { target, undoLaterKeys: [] };
+    this.#setFlushes([...earlier, added]);
+    this.undoLog?.push(() => {
+      for (const undo of added.undoLaterKeys) undo();
+      this.#setFlushes(earlier);
+    });
+  }
+
+  /** Includes expired keys, since DBSIZE counts them. */
+  #openStoredKeys(target: FlushTarget): Key[] {
+    return (target === null ? USER_DATABASES : [target]).flatMap((database) =>
+      this.scanKeys(prefixRange(''), database, true).map((key) =>
+        this.key(fromByteKey(key), database),
+      ),
+    );
+  }
+
+  #findFlush(database: number): Flush | undefined {
+    return this.#flushes.find(({ target }) => isFlushed([target], database));
+  }
+
+  get #flushTargets(): FlushTarget[] {
+    return this.#flushes.map(({ target }) => target);
+  }
+
+  #setFlushes(flushes: readonly Flush[]): void {
+    this.#flushes = flushes;
+    this.#listing = null;
   }
 
   publish(message: ChannelMessage): void {
@@ -343,7 +416,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   #keyListing(): KeyListing {
-    this.#listing ??= new KeyListing(this, this.#keys);
+    this.#listing ??= new KeyListing(this, this.#keys, this.#flushTargets);
     return this.#listing;
   }
 

@@ -21,6 +21,7 @@ import { BufferedTxn } from './buffered-txn.js';
 import {
   type Absence,
   type ChannelId,
+  type FlushTarget,
   type KeyQuery,
   type KeyQueryResult,
   type Mutation,
@@ -36,6 +37,8 @@ export interface Execution {
   readonly result: Result;
   /** A non-empty list for each request that wrote. List `i` gets revision `source.revision + i`. */
   readonly writes: readonly (readonly Mutation[])[];
+  /** Takes effect before `writes`, which then has at most one list. Default: none. */
+  readonly flushes?: readonly FlushTarget[] | undefined;
   /** Whether `isReadLike` holds for every request that ran. */
   readonly isReadLike?: boolean;
 }
@@ -64,7 +67,8 @@ export function execute(
   const txn = new BufferedTxn(source, seed, budget);
   const result = txn.run(request);
   const writes = txn.mutations.length === 0 ? NO_WRITES : [txn.mutations];
-  return { kind: 'ran', result, writes, isReadLike: isReadLike(request, txn, result) };
+  const { flushes } = txn;
+  return { kind: 'ran', result, writes, flushes, isReadLike: isReadLike(request, txn, result) };
 }
 
 /**
@@ -109,6 +113,7 @@ function executeGroup(
   let bytes = 0;
   let steps = 0;
   let areReadLike = true;
+  let flushes: Execution['flushes'];
   for (const member of members) {
     const txn = new BufferedTxn(overlay, seed + results.length, budget);
     let own: SingleResult;
@@ -128,12 +133,15 @@ function executeGroup(
     areReadLike &&= isReadLike(member, txn, own);
     if (txn.mutations.length > 0) overlay.writes.push(txn.mutations);
     steps += txn.steps;
-    if (bytes > MAX_GROUP_OUTPUT_BYTES || steps > budget.steps) break;
+    // The overlay cannot show a flush to later members. Earlier ones have not written: see `scanKeys`.
+    flushes = txn.flushes;
+    if (flushes.length > 0 || bytes > MAX_GROUP_OUTPUT_BYTES || steps > budget.steps) break;
   }
   return {
     kind: 'ran',
     result: { memberResults: results },
     writes: overlay.writes,
+    flushes,
     isReadLike: areReadLike,
   };
 }

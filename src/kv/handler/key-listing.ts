@@ -14,7 +14,13 @@ import { decodeCursor, encodeCursor, encodeCursorAt } from '../scan-cursor.js';
 import { newTree } from '../tree-write.js';
 import { EDIT_STEPS, KEY_STEPS, nameSteps } from './budget.js';
 import type { BufferedKey, KeyOwner } from './buffered-key.js';
-import type { KeyQuery, KeyQueryResult, KeyWalk } from './source.js';
+import {
+  type FlushTarget,
+  isFlushed,
+  type KeyQuery,
+  type KeyQueryResult,
+  type KeyWalk,
+} from './source.js';
 import type { KeyPage } from './txn.js';
 
 /** A walk first fetches one page. If the transaction reads on, it fetches batches that grow. */
@@ -53,6 +59,7 @@ interface Place {
 export class KeyListing {
   readonly #txn: KeyOwner;
   readonly #opened: readonly BufferedKey[];
+  readonly #flushes: readonly FlushTarget[];
   /** The first `#indexedKeys` opened keys, by position, and those positions in order. */
   readonly #byPosition = new NameMap<BufferedKey>();
   readonly #positions = newTree(INDEX_LEAF_BYTES);
@@ -60,8 +67,12 @@ export class KeyListing {
   /** Where the cursors that this transaction has returned continue. */
   readonly #places = new NameMap<Place>();
 
-  /** @param opened - The transaction's list of open keys, to which it keeps appending. */
-  constructor(txn: KeyOwner, opened: readonly BufferedKey[]) {
+  /**
+   * @param opened - The transaction's list of open keys, to which it keeps appending.
+   * @param flushes - What the transaction has flushed. If that changes, it needs a new listing.
+   */
+  constructor(txn: KeyOwner, opened: readonly BufferedKey[], flushes: readonly FlushTarget[]) {
+    this.#flushes = flushes;
     this.#txn = txn;
     this.#opened = opened;
   }
@@ -70,7 +81,7 @@ export class KeyListing {
   scan(query: KeyQuery): readonly ByteKey[] {
     const { database, from, to } = query;
     if (to !== null && from >= to) return [];
-    const stored = this.#txn.source.scanKeys(query).keys;
+    const stored = this.#query(query).keys;
     const opened = this.#opened;
     this.#txn.charge(KEY_STEPS * (1 + stored.length + opened.length));
     const inRange = opened.filter(
@@ -88,7 +99,7 @@ export class KeyListing {
 
   /** See `Txn.countKeys`. */
   count(database: number): number {
-    let { count = 0 } = this.#txn.source.scanKeys({ database, from: '', to: null, isCount: true });
+    let { count = 0 } = this.#query({ database, from: '', to: null, isCount: true });
     const opened = this.#opened;
     this.#txn.charge(KEY_STEPS + opened.length);
     for (const key of opened)
@@ -139,7 +150,13 @@ export class KeyListing {
   }
 
   #fetch(query: Batch['query']): Batch {
-    return { query, result: this.#txn.source.scanKeys(query) };
+    return { query, result: this.#query(query) };
+  }
+
+  #query(query: KeyQuery): KeyQueryResult {
+    return isFlushed(this.#flushes, query.database)
+      ? { keys: [] }
+      : this.#txn.source.scanKeys(query);
   }
 
   #fetchNext({ query, result }: Batch): Batch {

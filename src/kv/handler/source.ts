@@ -4,6 +4,7 @@ import type { NameRange } from '../../api/key-range.js';
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
+import { matchesDatabase } from '../../storage/store/counters.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Tree, TreeChange, TreeEdit } from '../../storage/tree/tree.js';
@@ -73,6 +74,12 @@ export interface TxnSource extends TreeSource {
   countReceivers(channel: ChannelId): number;
 }
 
+/** The database that a flush empties, or null for all user databases. */
+export type FlushTarget = number | null;
+
+export const isFlushed = (flushes: readonly FlushTarget[] | undefined, database: number): boolean =>
+  flushes?.some((target) => matchesDatabase(target, database)) ?? false;
+
 export type ChannelId = `${Audience}:${ByteKey}`;
 
 /** Asks for the live keys of a non-empty range. Queries and results go through `writeValue`. */
@@ -84,6 +91,8 @@ export interface KeyQuery extends NameRange {
   readonly isCount?: boolean;
   /** Asks for some of the keys, in bucket order. The range must be that of the prefix `from`. */
   readonly walk?: KeyWalk;
+  /** Asks only for a flush lock, on the query's database or on all user databases. */
+  readonly flush?: 'database' | 'all';
 }
 
 /** Starts after a key of the bucket, or else where a cursor's hash points. See `scan-cursor.ts`. */
@@ -102,6 +111,8 @@ export interface KeyQueryResult {
   readonly count?: number;
   /** Whether a walk stopped at its limit before the end of the keyspace. */
   readonly hasMore?: boolean;
+  /** For a flush: the handler must also open each key that it flushes. */
+  readonly needsKeyLocks?: boolean;
 }
 
 /** The net change to one key. The shard that owns the key gives a new tree its ID. */

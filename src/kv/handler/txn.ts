@@ -105,6 +105,12 @@ export interface Txn {
   countKeys(): number;
 
   /**
+   * Deletes all keys of a database, or of all user databases if it is null, without reading them. No
+   * other transaction can use the database until this one ends.
+   */
+  flush(database: number | null): void;
+
+  /**
    * Whether a stored expiry time has passed. Use this instead of comparing with `now`: a read may
    * only report an expiry that the log has made permanent.
    */

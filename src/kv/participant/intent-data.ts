@@ -5,7 +5,7 @@
 
 import { toRecorded } from '../../api/reply.js';
 import { isSameRequest } from '../../api/request.js';
-import { must } from '../../common/assert.js';
+import { assert, must } from '../../common/assert.js';
 import { NameMap } from '../../common/map-key.js';
 import type { KeyWrite, WriteBatch } from '../entry/types.js';
 import type { Mutation } from '../handler/source.js';
@@ -27,12 +27,10 @@ export class IntentData {
 
   complete({ requestId, revision, writes, clears, extra }: WriteBatch): WriteBatch {
     const effects = must(extra, 'the effects of a commit');
-    const replies = [];
-    if (requestId !== null) {
-      const own = this.#replies.find((each) => isSameRequest(requestId, each.requestId));
-      const { bucket, result } = must(own, 'a prepared reply');
-      replies.push({ bucket, reply: toRecorded(result) });
-    }
+    const replies = this.#replies
+      .filter((each) => requestId !== null && isSameRequest(requestId, each.requestId))
+      .map(({ bucket, result }) => ({ bucket, reply: toRecorded(result) }));
+    assert(requestId === null || replies.length > 0, 'a committed reply must have been prepared');
     const completed = writes.map((write) => this.#completeWrite(write, effects.keyRevision));
     return {
       requestId,

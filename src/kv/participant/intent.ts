@@ -6,6 +6,7 @@
 
 import { fromRecorded, type Result, replyBytes, toRecorded } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
+import { must } from '../../common/assert.js';
 import { ByteWriter } from '../../common/byte-codec.js';
 import { type ByteKey, fromByteKey, type Patch } from '../../common/bytes.js';
 import { type EpochMs, epochMs } from '../../common/time.js';
@@ -32,7 +33,7 @@ import type { TreeEdit } from '../../storage/tree/tree.js';
 import { readEdit, writeEdits } from '../entry/edits.js';
 import { readRecorded, writeReply } from '../entry/reply.js';
 import { readRequestId, writeRequestId } from '../entry/request-ids.js';
-import { type Mutation, mutationBytes } from '../handler/source.js';
+import { type FlushTarget, type Mutation, mutationBytes } from '../handler/source.js';
 
 /** The database as one character, followed by the key. Sorts by database, then by key. */
 export type KeyId = string;
@@ -44,9 +45,11 @@ export const toKeyId = ({ database, key }: Omit<KeyRef, 'bucket'>): KeyId =>
 
 export const fromKeyId = (bucket: number, id: KeyId): KeyRef => ({
   bucket,
-  database: id.charCodeAt(0),
+  database: keyIdDatabase(id),
   key: id.slice(1),
 });
+
+export const keyIdDatabase = (id: KeyId): number => id.charCodeAt(0);
 
 export const keyIdName = (id: KeyId): ByteKey => id.slice(1);
 
@@ -60,6 +63,11 @@ export interface LockScope {
   readonly sharedKeys: readonly KeyId[];
   /** Always shared. A range covers the whole shard. */
   readonly ranges: readonly KeyIdRange[];
+  /**
+   * The databases that are locked exclusively, which `ranges` cover too. An intent flushes them if it
+   * commits. Default: none.
+   */
+  readonly flushes?: readonly FlushTarget[] | undefined;
 }
 
 /** A mutation, with the revision of the request that made it. */
@@ -90,10 +98,12 @@ export interface Intent extends LockScope {
   /** Followers leave them encoded until the commit. */
   readonly writes: readonly IntentWrite[] | Uint8Array;
   readonly replies: readonly IntentReply[];
+  /** Set with `flushes`, which hide the keys up to this revision. It is just below that of `writes`. */
+  readonly watermark?: Revision | undefined;
 }
 
 /** Locks and writes that are logged ahead of the intent. Only a long command's chunks have writes. */
-export interface Chunk extends LockScope {
+export interface Chunk extends Omit<LockScope, 'flushes'> {
   readonly id: string;
   readonly state: 'chunk';
   readonly bucket: number;
@@ -149,6 +159,7 @@ export function intentBytes(intent: Intent): number {
   let size = 56 + id.length + buckets.length + participants.length;
   for (const key of keys) size += LOCK_OVERHEAD_BYTES + key.length;
   for (const key of sharedKeys) size += LOCK_OVERHEAD_BYTES + key.length;
+  if (intent.flushes !== undefined) size += LOCK_OVERHEAD_BYTES * (2 + intent.flushes.length);
   for (const [from, to] of ranges) size += LOCK_OVERHEAD_BYTES + from.length + to.length;
   for (const { result } of replies) size += 80 + replyBytes(toRecorded(result));
   if (writes instanceof Uint8Array) return size + writes.length;
@@ -209,15 +220,21 @@ const KEYS = list(text);
 const BUCKETS = list(byte);
 const KEY_RANGES = list(KEY_RANGE);
 const INTENT_REPLIES = list(INTENT_REPLY);
-/** `shared` is a prepared intent that ends with its `sharedKeys`. */
-const INTENT_FORMAT = oneOf('intent state', ['prepared', 'committed', 'shared']);
+const FLUSHES = list(nullable(uint()));
+/** `shared` is a prepared intent that ends with its `sharedKeys`. `flushing` also has `flushes` and `watermark` after those. */
+const INTENT_FORMAT = oneOf('intent state', ['prepared', 'committed', 'shared', 'flushing']);
+
+function formatOf({ state, sharedKeys, flushes }: Intent) {
+  if (flushes !== undefined) return 'flushing';
+  return sharedKeys.length > 0 ? 'shared' : state;
+}
 
 export const INTENT = layout<Intent>(
   (out, intent) => {
-    const { writes, sharedKeys } = intent;
-    const isShared = sharedKeys.length > 0;
+    const { writes, sharedKeys, flushes } = intent;
+    const format = formatOf(intent);
     out.text(intent.id);
-    INTENT_FORMAT.write(out, isShared ? 'shared' : intent.state);
+    INTENT_FORMAT.write(out, format);
     BUCKETS.write(out, intent.buckets);
     out.bytes(intent.participants);
     out.varint(intent.expiresAt);
@@ -226,14 +243,17 @@ export const INTENT = layout<Intent>(
     if (writes instanceof Uint8Array) out.bytes(writes);
     else out.bytesFrom(toScratch(writes));
     INTENT_REPLIES.write(out, intent.replies);
-    if (isShared) KEYS.write(out, sharedKeys);
+    if (format === 'shared' || format === 'flushing') KEYS.write(out, sharedKeys);
+    if (flushes === undefined) return;
+    FLUSHES.write(out, flushes);
+    out.varint(must(intent.watermark, 'the watermark of a flush'));
   },
   (reader) => {
     const id = reader.text();
     const format = INTENT_FORMAT.read(reader);
     return {
       id,
-      state: format === 'shared' ? 'prepared' : format,
+      state: format === 'committed' ? format : 'prepared',
       buckets: BUCKETS.read(reader),
       participants: reader.bytes(),
       expiresAt: epochMs(reader.varint()),
@@ -241,7 +261,11 @@ export const INTENT = layout<Intent>(
       ranges: KEY_RANGES.read(reader),
       writes: reader.bytes(),
       replies: INTENT_REPLIES.read(reader),
-      sharedKeys: format === 'shared' ? KEYS.read(reader) : [],
+      sharedKeys: format === 'shared' || format === 'flushing' ? KEYS.read(reader) : [],
+      ...(format === 'flushing' && {
+        flushes: FLUSHES.read(reader),
+        watermark: revision(reader.varint()),
+      }),
     };
   },
 );

@@ -39,10 +39,12 @@ export function assertMayPrepare(
   locks: LockTable,
   grant: Grant,
   scope: Omit<LockScope, 'ranges'>,
-  { participants, items }: OperationOf<'prepare'>,
+  { participants, items, flush }: OperationOf<'prepare'>,
 ): void {
   assert(!grant.isReadOnly, 'a read-only attempt must not log an intent');
   assertNoConflict(locks, grant, scope);
+  for (const database of flush?.flushes ?? [])
+    assert(grant.flushes?.includes(database), 'a flushed database must be locked');
   for (const { bucket, writes, replies } of items) {
     // Recovery asks only the participants, and would decide without this bucket.
     assert(participants?.includes(bucket), 'a prepared bucket must be a participant');

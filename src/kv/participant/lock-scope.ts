@@ -4,7 +4,9 @@
  * @see docs/internals/transactions.md, "Shared locks"
  */
 
+import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { NameSet } from '../../common/map-key.js';
+import type { FlushTarget } from '../handler/source.js';
 import { type KeyId, type KeyIdRange, type LockScope, toKeyId } from './intent.js';
 
 export const NO_LOCKS: LockScope = { keys: [], sharedKeys: [], ranges: [] };
@@ -31,13 +33,37 @@ export interface ClearScope {
 export const isClearScope = (scope: LockScope | ClearScope): scope is ClearScope =>
   'database' in scope;
 
-const databaseRange = (database: number): KeyIdRange => [
-  toKeyId({ database, key: '' }),
-  toKeyId({ database: database + 1, key: '' }),
+export const databaseRange = (database: FlushTarget): KeyIdRange => [
+  toKeyId({ database: database ?? 0, key: '' }),
+  toKeyId({ database: (database ?? MAX_USER_DATABASE) + 1, key: '' }),
 ];
 
+/** Whether the scope has any lock in the databases. */
+function usesDatabase(scope: LockScope, database: FlushTarget): boolean {
+  const [start, end] = databaseRange(database);
+  return (
+    lockedKeys(scope).some((key) => start <= key && key < end) ||
+    scope.ranges.some(([from, to]) => from < end && start < to)
+  );
+}
+
+/** Whether either scope has a flush lock on a database that the other uses. */
+export const haveFlushConflict = (a: LockScope, b: LockScope): boolean =>
+  (a.flushes?.some((database) => usesDatabase(b, database)) ?? false) ||
+  (b.flushes?.some((database) => usesDatabase(a, database)) ?? false);
+
+/**
+ * Returns what must queue behind a flush that waits for `holder`. If the holder may have begun in another
+ * database, more like it could follow and starve the flush, so all new transactions then queue.
+ */
+export function clearScopeBehind(holder: LockScope, flushes: readonly FlushTarget[]): ClearScope {
+  const [database = null] = flushes;
+  const isConfined = flushes.length === 1 && database !== null && isConfinedTo(holder, database);
+  return { database: isConfined ? database : null };
+}
+
 /** Whether the scope locks something in the database, and nothing in any other. */
-export function isConfinedTo(scope: LockScope, database: number): boolean {
+function isConfinedTo(scope: LockScope, database: number): boolean {
   const [start, end] = databaseRange(database);
   return (
     !isEmptyScope(scope) &&
@@ -47,14 +73,8 @@ export function isConfinedTo(scope: LockScope, database: number): boolean {
 }
 
 /** An empty scope conflicts too, because its script may have yet to find its keys. */
-export function conflictsWithClear(scope: LockScope, { database }: ClearScope): boolean {
-  if (database === null || isEmptyScope(scope)) return true;
-  const [start, end] = databaseRange(database);
-  return (
-    lockedKeys(scope).some((key) => key.startsWith(start)) ||
-    scope.ranges.some(([from, to]) => from < end && start < to)
-  );
-}
+export const conflictsWithClear = (scope: LockScope, { database }: ClearScope): boolean =>
+  database === null || isEmptyScope(scope) || usesDatabase(scope, database);
 
 /** Returns a test for the scopes that cannot be held together with this one. */
 export function conflictsWith(scope: LockScope): (other: LockScope) => boolean {
@@ -64,5 +84,6 @@ export function conflictsWith(scope: LockScope): (other: LockScope) => boolean {
     other.keys.some((key) => exclusive.has(key) || shared.has(key)) ||
     other.sharedKeys.some((key) => exclusive.has(key)) ||
     writesInRanges(other, scope.ranges) ||
-    writesInRanges(scope, other.ranges);
+    writesInRanges(scope, other.ranges) ||
+    haveFlushConflict(scope, other);
 }

@@ -22,6 +22,7 @@ import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { decode, encode, list } from '../../storage/layout.js';
 import type { KeyRef, ShardState } from '../../storage/store/types.js';
 import type { LockChange, RestoreMarker } from '../entry/types.js';
+import { type FlushTarget, isFlushed } from '../handler/source.js';
 import {
   CHUNK,
   type Chunk,
@@ -32,6 +33,7 @@ import {
   type IntentWrite,
   type KeyId,
   type KeyIdRange,
+  keyIdDatabase,
   type LockScope,
   toKeyId,
   writesOf,
@@ -39,6 +41,7 @@ import {
 import {
   type ClearScope,
   conflictsWithClear,
+  haveFlushConflict,
   inRanges,
   isClearScope,
   writesInRanges,
@@ -64,6 +67,7 @@ export interface Grant extends LockScope {
   readonly keys: KeyId[];
   readonly sharedKeys: KeyId[];
   readonly ranges: KeyIdRange[];
+  flushes?: readonly FlushTarget[];
   /** The `firstExpiry` of the shared keys that have one. It cannot change while they are locked. */
   readonly expiries: NameMap<number>;
   /** The keys of each bucket that has not been prepared yet. */
@@ -95,7 +99,7 @@ const writtenKeys = new WeakMap<Intent, NameSet>();
 
 /** Whether the holder of this exclusive lock on the key is certain not to write it. */
 export function onlyReads(lock: Lock, ref: KeyRef): boolean {
-  if (lock.state !== 'prepared') return false;
+  if (lock.state !== 'prepared' || isFlushed(lock.flushes, ref.database)) return false;
   const written =
     writtenKeys.get(lock) ??
     new NameSet(writesOf(lock).map(({ mutation }) => toKeyId(mutation.ref)));
@@ -173,6 +177,8 @@ export class LockTable {
   /** The intents that are not in `#keyIndex` yet. On a follower, most end before any key is looked up. */
   readonly #unindexed = new Set<Lock>();
   readonly #rangeLocks = new Set<Lock>();
+  /** The grants and intents that have `flushes`. */
+  readonly #flushLocks = new Set<Grant | Intent>();
   /** The unresolved intents that hold a reply, by the `sequence` of its request ID. */
   readonly #intentsByRequestSequence = new Map<number, Intent[]>();
   /** For each attempt whose intents changed since `store`: the buckets with its stored records. */
@@ -248,7 +254,7 @@ export class LockTable {
     if (isClearScope(wants)) return conflictsWithClear(grant, wants);
     const isExclusive = (key: KeyId) => this.isExclusive(grant, key);
     if (wants.keys.some((key) => isExclusive(key) || this.isSharing(grant, key))) return true;
-    if (wants.sharedKeys.some(isExclusive)) return true;
+    if (wants.sharedKeys.some(isExclusive) || haveFlushConflict(grant, wants)) return true;
     return writesInRanges(wants, grant.ranges) || writesInRanges(grant, wants.ranges);
   }
 
@@ -289,6 +295,11 @@ export class LockTable {
       .filter(({ state, keys }) => state === 'prepared' && keys.length === 0);
   }
 
+  /** The locks of the attempts that may flush the database. */
+  flushesOf(database: number): Lock[] {
+    return [...this.#flushLocks].filter(({ flushes }) => isFlushed(flushes, database));
+  }
+
   /** The staged locks on keys that have expired by `now`, but that their holders may still write, as PERSIST does. */
   locksOnExpiredKeys(now: number): ChunkLock[] {
     const chunks = [...this.chunks.values()].flat();
@@ -311,9 +322,12 @@ export class LockTable {
     return undefined;
   }
 
-  /** Returns an exclusive lock on the key. A reader may pass if it `onlyReads`. */
+  /** Returns an exclusive lock on the key or its database. A reader may pass if it `onlyReads`. */
   findExclusive(key: KeyId, exceptId?: string): Lock | undefined {
-    return this.#byKey.exclusive.get(key)?.find(({ id }) => id !== exceptId);
+    const holder = this.#byKey.exclusive.get(key)?.find(({ id }) => id !== exceptId);
+    if (this.#flushLocks.size === 0) return holder;
+    // The flush comes first, because a reader might pass the other lock.
+    return this.flushesOf(keyIdDatabase(key)).find(({ id }) => id !== exceptId) ?? holder;
   }
 
   /**
@@ -343,7 +357,8 @@ export class LockTable {
   }
 
   /** Returns another attempt's lock whose mode conflicts with the scope. */
-  findConflict(id: string, { keys, sharedKeys, ranges }: LockScope): Lock | undefined {
+  findConflict(id: string, scope: LockScope): Lock | undefined {
+    const { keys, sharedKeys, ranges } = scope;
     if (this.#locks.size === 0) return undefined;
     for (const key of keys) {
       const holder = this.findExclusive(key, id) ?? this.findShared(key, id);
@@ -354,7 +369,9 @@ export class LockTable {
       if (writer !== undefined) return writer;
     }
     if (ranges.length === 0) return undefined;
-    return this.all().find((lock) => lock.id !== id && writesInRanges(lock, ranges));
+    return this.all().find(
+      (lock) => lock.id !== id && (writesInRanges(lock, ranges) || haveFlushConflict(lock, scope)),
+    );
   }
 
   /** Returns another attempt's intent with a shared lock on the key, or on a range that contains it. */
@@ -395,6 +412,12 @@ export class LockTable {
     }
     for (const range of ranges) grant.ranges.push(range);
     if (ranges.length > 0) this.#rangeLocks.add(grant);
+  }
+
+  /** Adds flush locks to a grant that has their ranges. */
+  grantFlushes(grant: Grant, flushes: readonly FlushTarget[]): void {
+    grant.flushes = [...new Set([...(grant.flushes ?? NONE), ...flushes])];
+    this.#flushLocks.add(grant);
   }
 
   revoke(id: string): void {
@@ -494,6 +517,7 @@ export class LockTable {
     addTo(this.intents, intent.id, intent);
     if (intent.state === 'committed') return;
     this.#index(intent);
+    if (intent.flushes !== undefined) this.#flushLocks.add(intent);
     for (const { requestId } of intent.replies)
       addTo(this.#intentsByRequestSequence, requestId.sequence, intent);
   }
@@ -537,6 +561,7 @@ export class LockTable {
   #unindex(lock: Lock): void {
     this.#locks.delete(lock);
     this.#rangeLocks.delete(lock);
+    if (lock.state !== 'chunk') this.#flushLocks.delete(lock);
     if (!this.#unindexed.delete(lock)) {
       for (const key of lock.keys) this.#unindexKey(this.#keyIndex.exclusive, key, lock);
       for (const key of lock.sharedKeys) this.#unindexKey(this.#keyIndex.shared, key, lock);

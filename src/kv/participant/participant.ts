@@ -11,8 +11,10 @@
  */
 
 import { isGroupResult } from '../../api/reply.js';
+import { must } from '../../common/assert.js';
 import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
+import { toBucketRanges } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import type { DatabaseClear, LockChange } from '../entry/types.js';
 import type { ShardSource } from '../evaluation/shard-source.js';
@@ -41,7 +43,13 @@ import {
   writesOf,
 } from './intent.js';
 import { assertMayPrepare, assertMayStage } from './invariants.js';
-import { conflictsWith, conflictsWithClear, isClearScope, NO_LOCKS } from './lock-scope.js';
+import {
+  clearScopeBehind,
+  conflictsWith,
+  conflictsWithClear,
+  isClearScope,
+  NO_LOCKS,
+} from './lock-scope.js';
 import {
   type Grant,
   type Lock,
@@ -72,11 +80,22 @@ export interface RequestWrites {
   readonly mutations: readonly Mutation[];
 }
 
+/** A transaction's flush of one `FlushTarget` in some buckets, which becomes one write batch. */
+export interface CommittedFlush {
+  /** See `WriteBatch.flushId`. */
+  readonly id: string;
+  /** The keys up to this revision are flushed. */
+  readonly watermark: Revision;
+  readonly clears: readonly DatabaseClear[];
+}
+
 /** An operation's answer to the coordinator, and the changes to replicate before it is sent. */
 export interface Effects<Kind extends OperationKind = OperationKind> {
   readonly kind: 'effects';
   readonly result: OperationResults[Kind];
   readonly changes: readonly LockChange[];
+  /** Applied before `writes`. */
+  readonly flushes?: readonly CommittedFlush[];
   /** In order of revision. */
   readonly writes?: readonly RequestWrites[];
   readonly replies?: readonly IntentReply[];
@@ -163,7 +182,8 @@ export class Participant {
     if (locks.recentlyResolved.has(id)) return effects({ logTime: source.now, grant: null });
     const held = locks.grants.get(id);
     const lockedItems = this.#withModes(operation, held);
-    const wants = toScope(lockedItems, ranges);
+    const { flushes } = operation;
+    const wants = { ...toScope(lockedItems, ranges), flushes };
     const lock = locks.findConflict(id, wants) ?? null;
     const mustYield = lock === null && this.#mustYield(operation, wants, waiters);
     // `busy` makes an attempt release its other locks and poll. A short transaction would otherwise
@@ -175,7 +195,12 @@ export class Participant {
     if (isBusy) return BUSY;
     if (lock !== null || mustYield) {
       // Waiting for an intent cannot deadlock, because its attempt takes no more locks.
-      if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
+      if (waits || lock?.state === 'prepared')
+        return {
+          kind: 'blocked',
+          lock,
+          wants: lock && flushes ? clearScopeBehind(lock, flushes) : wants,
+        };
       return effects({ logTime: source.now, grant: null });
     }
     const read = readItems(source, items.filter(hasKey)).values();
@@ -199,6 +224,7 @@ export class Participant {
     if (isLong && waits && waitingSince !== undefined)
       locks.reservations.release(waitingSince, wants);
     locks.grant(grant, lockedItems, ranges);
+    if (flushes !== undefined) locks.grantFlushes(grant, flushes);
     for (const [i, { key, isShared }] of lockedItems.entries()) {
       const expiry = isShared && results[i] ? firstExpiry(results[i].snapshot) : Infinity;
       if (key !== null && expiry !== Infinity) grant.expiries.set(key, expiry);
@@ -289,6 +315,7 @@ export class Participant {
       writes,
       replies,
       sharedKeys,
+      ...operation.flush,
     };
     return effects({ outcome: 'prepared' }, [{ kind: 'intent', intent }]);
   }
@@ -312,7 +339,8 @@ export class Participant {
       for (const { sequence } of chunks) changes.push({ kind: 'end-chunk', id, sequence });
       return effects(chunks.length > 0 ? { endedChunks: chunks.length } : null, changes);
     }
-    if (chunks.length > 0) return this.#resolveChunks(chunks, intents);
+    const flushes = this.#pendingFlushes(id, intents);
+    if (chunks.length > 0) return { ...this.#resolveChunks(chunks, intents), flushes };
     if (intents.length === 0) return effects(null);
     const byRevision = new Map<Revision, Mutation[]>();
     const replies: IntentReply[] = [];
@@ -324,7 +352,7 @@ export class Participant {
     const writes = Array.from(byRevision, ([revision, mutations]) => ({ revision, mutations }));
     writes.sort((a, b) => a.revision - b.revision);
     const changes: LockChange[] = [{ kind: 'commit', id, buckets }];
-    return { kind: 'effects', result: null, changes, writes, replies };
+    return { kind: 'effects', result: null, changes, flushes, writes, replies };
   }
 
   /** Tells recovery whether the attempt has prepared here. If it has not, it never will. */
@@ -443,11 +471,7 @@ export class Participant {
    */
   #resolveChunks(chunks: readonly ChunkLock[], intents: readonly Intent[]): Effects<'resolve'> {
     const { id } = chunks[0] as ChunkLock;
-    const marked = new Set(
-      this.#locks.intents
-        .get(id)
-        ?.flatMap((each) => (each.state === 'committed' ? each.buckets : NONE)),
-    );
+    const marked = this.#markedBuckets(id);
     const changes: LockChange[] = intents
       .filter(({ buckets }) => buckets.some((bucket) => !marked.has(bucket)))
       .map((intent) => ({ kind: 'intent', intent: toMarker(intent) }));
@@ -461,6 +485,30 @@ export class Participant {
         writes.push({ revision: own[0].revision, mutations: own.map(({ mutation }) => mutation) });
     }
     return { kind: 'effects', result: { endedChunks: chunks.length }, changes, writes };
+  }
+
+  /** The buckets in which the attempt has a commit marker. */
+  #markedBuckets(id: string): Set<number> {
+    const intents = this.#locks.intents.get(id);
+    return new Set(intents?.flatMap((each) => (each.state === 'committed' ? each.buckets : NONE)));
+  }
+
+  /**
+   * Returns the flushes of the intents that a commit resolves. A bucket with a marker has had its flush,
+   * in the first resolve of a long command. Repeating it would drop the chunks that were applied since.
+   */
+  #pendingFlushes(id: string, intents: readonly Intent[]): readonly CommittedFlush[] {
+    const { flushes, watermark } = intents[0] ?? {};
+    if (flushes === undefined) return NONE;
+    const marked = this.#markedBuckets(id);
+    const buckets = intents.flatMap((each) => each.buckets).filter((each) => !marked.has(each));
+    if (buckets.length === 0) return NONE;
+    const ranges = toBucketRanges(buckets);
+    return flushes.map((database) => ({
+      id: `${id} ${database}`,
+      watermark: must(watermark, 'the watermark of a flush'),
+      clears: ranges.map((range) => ({ ...range, database })),
+    }));
   }
 
   /** Each bucket is judged separately, since a merge can unite prepared and unprepared ones. */

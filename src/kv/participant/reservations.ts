@@ -30,6 +30,7 @@ function lockNames(wants: Waiter['wants']): string[] {
     ...wants.keys.map((key) => `x${key}`),
     ...wants.sharedKeys.map((key) => `s${key}`),
     ...wants.ranges.map((range) => `r${range}`),
+    ...(wants.flushes ?? []).map((database) => `c${database}`),
   ];
 }
 

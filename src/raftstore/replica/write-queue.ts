@@ -113,6 +113,11 @@ interface WriteEntry {
   timestamp: EpochMs;
   /** If set, `timestamp` may still advance: these operations can be applied at a later time. */
   hasOnlyTxnOperations: boolean;
+  /**
+   * Whether the entry has a FLUSHDB or the like. The evaluator's view of unapplied batches cannot
+   * represent a cleared database, so nothing more is evaluated until such an entry is applied.
+   */
+  hasClear: boolean;
   /** The `requestCount` of the writes that a client is waiting for. */
   awaitedRequests: number;
   readonly batches: WriteBatch[];
@@ -172,13 +177,6 @@ function requestCount(work: ShardWork): number {
   if (work.kind === 'prepare') return work.items.length;
   return work.kind === 'group' ? work.members.length : 1;
 }
-
-/**
- * Whether the entry ends with a FLUSHDB or the like. The evaluator's view of unapplied batches cannot
- * represent a cleared database, so nothing more is evaluated until such an entry is applied.
- */
-const endsWithClear = (entry: WriteEntry | undefined): boolean =>
-  (entry?.batches.at(-1)?.clears.length ?? 0) > 0;
 
 /**
  * The locks that a parked write waits for, which later lock requests must not take before it.
@@ -471,7 +469,7 @@ export class WriteQueue {
       this.#unproposed.shift();
       this.#inFlight.push(entry);
       this.#context.scheduler.writeBatcher.onStarted(entry.awaitedRequests);
-      if (endsWithClear(entry)) this.setBarrier(proposal.index);
+      if (entry.hasClear) this.setBarrier(proposal.index);
     }
     return true;
   }
@@ -625,7 +623,7 @@ export class WriteQueue {
     if (detached) return false;
     if (this.#unappliedBytes >= limitShare(MAX_PROPOSED_BYTES, descriptor.range, 1 / 16))
       return false;
-    if (this.hasRejectedEntry || endsWithClear(this.#unproposed.at(-1))) return false;
+    if (this.hasRejectedEntry || this.#unproposed.at(-1)?.hasClear) return false;
     return descriptor.applied.index >= this.#barrierIndex;
   }
 
@@ -689,6 +687,7 @@ export class WriteQueue {
     const entry: WriteEntry = {
       timestamp,
       hasOnlyTxnOperations: true,
+      hasClear: false,
       awaitedRequests: 0,
       batches: [],
       requests: [],
@@ -722,7 +721,10 @@ export class WriteQueue {
     // These two clean up after a transaction whose outcome is already decided.
     if (work.kind !== 'resolve' && work.kind !== 'forget')
       entry.awaitedRequests += requestCount(work);
-    for (const batch of batches) entry.batches.push(batch);
+    for (const batch of batches) {
+      entry.batches.push(batch);
+      entry.hasClear ||= batch.clears.length > 0;
+    }
     pending.trace?.enter(Phase.queue);
     entry.requests.push(pending);
     entry.outcomes.push(outcome);

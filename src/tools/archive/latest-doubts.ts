@@ -61,8 +61,7 @@ export const doubtsBeforeReplay = (listing: ArchiveListing, latest: Point): stri
 ];
 
 /**
- * Only a replay counts the keys of the point itself. That reveals a mass deletion, such as a FLUSHALL
- * inside MULTI or a script, which deletes keys one by one.
+ * Only a replay counts the keys of the point itself. That reveals a mass deletion of single keys.
  */
 export function doubtsAfterReplay(keys: number, peakKeys: number): string[] {
   if (peakKeys <= SHRINK_FACTOR * keys) return [];

@@ -18,6 +18,7 @@ describe('a merge during a shard-wide command', () => {
   it.each(['flushdb', 'dbsize'])('covers each range once: %s', (name) => {
     const fixture = setup();
     const { state, run, responses } = fixture;
+    state.clusterVersion = 14;
     run(name, []);
     expect(state.local.map(({ argText }) => argText)).toEqual(['buckets 0-127']);
     expect(state.forwarded).toHaveLength(1);

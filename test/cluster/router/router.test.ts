@@ -335,6 +335,7 @@ describe('reads', () => {
 describe('several shards', () => {
   it('a partly applied flushdb has an unknown outcome', () => {
     const { state, run, responses } = setup();
+    state.clusterVersion = 14;
     run('flushdb', []);
     state.local[0]?.done(ok);
     state.forwarded[0]?.done({ kind: 'refused', code: 'FULL' });

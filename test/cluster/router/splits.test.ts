@@ -53,6 +53,7 @@ describe('a split during a command', () => {
   it('responds once if a part is rejected synchronously', () => {
     const fixture = setup();
     const { state, run, responses } = fixture;
+    state.clusterVersion = 14;
     run('flushdb', []);
     state.forwarded[0]?.done(integer(1));
     state.local[0]?.done({ kind: 'moved' });
@@ -68,6 +69,7 @@ describe('a split during a command', () => {
   it('keeps the request ID of a possibly applied try for both shards', () => {
     const fixture = setup();
     const { state, run, responses, clock } = fixture;
+    state.clusterVersion = 14;
     run('flushdb', []);
     state.forwarded.pop()?.done(integer(1));
     const requestId = state.local[0]?.requestId;

@@ -47,6 +47,8 @@ export function setup() {
       [groupId(1), localNode],
       [groupId(2), nodeId(2)],
     ]),
+    /** Below `ATOMIC_FLUSH_CLUSTER_VERSION`, a flush is a write that goes to each shard. */
+    clusterVersion: Infinity,
     localLeads: true,
     localReadable: true,
     local: [] as {
@@ -87,7 +89,7 @@ export function setup() {
     pageBytes: 1024,
     wallOffsetMs: () => 0,
     keyspaceEvents: () => 0,
-    clusterVersion: () => Infinity,
+    clusterVersion: () => state.clusterVersion,
     route,
     firstBuckets: () => {
       if (state.merged) return [0];

@@ -72,6 +72,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     } as unknown as Routing,
     operations: { send } as unknown as OperationClient,
     scheduler: new RequestScheduler(systemClock),
+    flushMarks: { isNeeded: false, waitForMark: async () => false },
     longCommands: { memory: new MemoryBudget() } as AttemptDeps['longCommands'],
     runCommand: async (work) => work(),
   };

@@ -1,6 +1,7 @@
 /** The keyspace-wide commands inside a transaction. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ATOMIC_FLUSH_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import type { Command } from '../../../src/api/request.js';
 import { Permissions } from '../../../src/kv/access/permissions.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
@@ -123,6 +124,56 @@ it('FLUSHDB deletes stored, new and expired keys of one database, and FLUSHALL o
   expect(exec(keyspace, set, flushdb, ...counts)).toEqual(['OK', 'OK', 0, 1]);
   expect(exec(keyspace, set, flushall, ...counts)).toEqual(['OK', 'OK', 0, 0]);
   expect(exec(keyspace, ...counts)).toEqual([0, 0]);
+});
+
+it('flushes without reading keys, with the same effect as deleting each of them', () => {
+  const key = fc.constantFrom('a', 'b', 'c');
+  const step = fc.oneof(
+    fc.tuple(fc.constantFrom('set', 'rpush', 'move'), key, fc.constantFrom('0', '1')),
+    fc.tuple(fc.constantFrom('del', 'type', 'lpop'), key),
+    fc.tuple(fc.constantFrom('flushdb', 'flushall', 'dbsize')),
+    fc.tuple(fc.constant('select'), fc.constantFrom('0', '1')),
+  );
+  // A script that fails is rolled back, and the commands after it still run.
+  const script = fc.tuple(fc.array(step, { maxLength: 6 }), fc.boolean()).map(([steps, fails]) => {
+    const calls = steps.map((words) => `r[#r + 1] = redis.pcall('${words.join("', '")}')`);
+    return command('eval', `local r = {} ${calls.join(' ')} ${fails ? 'error()' : ''} return r`, 0);
+  });
+  const readAll = [0, 1].flatMap((database) =>
+    [command('dbsize'), ...['a', 'b', 'c'].map((name) => command('dump', name))].map((each) => ({
+      ...each,
+      database,
+    })),
+  );
+  fc.assert(
+    fc.property(fc.array(fc.array(script, { maxLength: 4 }), { maxLength: 3 }), (transactions) => {
+      const [atOnce, keyByKey] = [Infinity, ATOMIC_FLUSH_CLUSTER_VERSION - 1].map((version) => {
+        const keyspace = filled(['a']);
+        keyspace.clusterVersion = version;
+        keyspace.run('rpush', 'b', ...numbered('element', 40));
+        return transactions.map((all) => [exec(keyspace, ...all), exec(keyspace, ...readAll)]);
+      });
+      expect(atOnce).toEqual(keyByKey);
+    }),
+    { numRuns: 300 },
+  );
+  const keyspace = filled(numbered('k', 50));
+  exec(keyspace, command('flushall'));
+  expect([keyspace.mutations, keyspace.keys()]).toEqual([[], []]);
+});
+
+it('ends a group after a member that flushes, and before one that flushes after a write', () => {
+  const flush = encodeExec({ watched: [], commands: [command('flushdb')] }, 0);
+  const run = (...members: Command[]) =>
+    execute(filled(['a']), groupRequest(members.map(toRequest)), 0, SHORT_BUDGET);
+  expect(run(command('exists', 'a'), flush, command('exists', 'a'))).toMatchObject({
+    result: { memberResults: [1, ['OK']] },
+    flushes: [0],
+  });
+  expect(run(command('del', 'a'), flush)).toMatchObject({
+    result: { memberResults: [1] },
+    flushes: [],
+  });
 });
 
 it.each([

@@ -21,6 +21,7 @@ import type {
   SourceKey,
   TxnSource,
 } from '../../../src/kv/handler/source.js';
+import { isFlushed } from '../../../src/kv/handler/source.js';
 import { STRING } from '../../../src/kv/handler/txn.js';
 import { namedKeys, type Request, toRequest } from '../../../src/kv/request.js';
 import { complementHash, keyHash } from '../../../src/kv/scan-cursor.js';
@@ -161,6 +162,11 @@ export class MemoryKeyspace implements TxnSource {
     this.mutations = txn.mutations;
     this.steps = txn.steps;
     const { pagesRead } = this;
+    for (const id of [...this.#keys.keys()]) {
+      if (!isFlushed(txn.flushes, Number.parseInt(id, 10))) continue;
+      this.#keys.delete(id);
+      this.#deletionRevisions.set(id, this.revision);
+    }
     const results = txn.mutations.map(
       (mutation, i) => [mutation.ref, this.#build(mutation, i)] as const,
     );
@@ -171,7 +177,7 @@ export class MemoryKeyspace implements TxnSource {
         this.#deletionRevisions.set(keyId(ref), this.revision);
       } else this.#keys.set(keyId(ref), key);
     }
-    if (results.length > 0) this.revision++;
+    if (results.length + txn.flushes.length > 0) this.revision++;
     return result;
   }
 
@@ -218,6 +224,7 @@ export class MemoryKeyspace implements TxnSource {
   scanKeys(query: KeyQuery): KeyQueryResult {
     const { database, from, to, includesExpired, isCount, walk } = query;
     this.queries.push(query);
+    if (query.flush !== undefined) return { keys: [] };
     const prefix = `${database}:`;
     const stored = [...this.#keys].filter(
       ([id]) => id.startsWith(prefix) && id >= prefix + from && (to === null || id < prefix + to),

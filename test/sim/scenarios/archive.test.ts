@@ -304,8 +304,8 @@ describe('points', () => {
     });
   });
 
-  it('include one before a flush, although marks fall between its parts', async () => {
-    const { h, s } = await open(2);
+  it('include one before a flush, although marks fall between its parts in an old cluster version', async () => {
+    const { h, s } = await open(2, { options: { holdClusterVersion: true } });
     await h.closeBank();
     await s.execute(command('mset', 'a', '1', 'b', '-1'));
     await h.nextPoint();

@@ -1,8 +1,9 @@
 /** The mark that an archiver takes just before a FLUSHDB or FLUSHALL. */
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { ARCHIVE_LEASE_MS, MAX_FLUSH_WAIT_MS } from '../../../src/api/archive.js';
 import { OK } from '../../../src/api/reply.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
+import { FlushMarks } from '../../../src/cluster/backup/flush-marks.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { toRequest } from '../../../src/kv/request.js';
 import { groupId } from '../../../src/shard/ids.js';
@@ -119,11 +120,49 @@ it('waits briefly for an archiver that has just died, and then no longer', async
   expect(await time(s, FLUSHALL, 2)).toBeLessThan(PROMPT_MS);
 });
 
-it('does not wait in a transaction, or after the archiver has stopped', async () => {
+it.each([1, 4])(
+  'lists a flush in MULTI or a script, with its point, on %i shards',
+  async (shards) => {
+    const { h, s } = await open(shards, { options: { shortCommandSteps: 100_000 } });
+    const keys = orders(0, 20);
+    const refill = "redis.call('flushdb') redis.call('mset', 'a', 1, 'b', 1)";
+    for (const flush of [
+      buildExec([FLUSHALL]),
+      command('eval', refill, '0'),
+      command('eval', `${refill} for i = 1, 1e5 do end`, '0'),
+    ]) {
+      await place(s, keys);
+      expect(await time(s, flush)).toBeLessThan(500);
+    }
+    await s.advance(1000);
+    expect((await pointsBeforeFlushes(h, keys)).counts).toEqual([20, 20, 20]);
+  },
+);
+
+it('has no point inside a flush', async () => {
+  const h = await ArchiveHarness.open(4, {}, { intervalMs: 50 });
+  h.isBankOpen = false;
+  const { scenario: s } = h;
+  // The shards apply each flush at different times.
+  s.cluster.steps.active.add(({ name, node, replica, pending, write }) => {
+    if (name === 'commit')
+      node.running?.process.schedule(40 * replica.group, 'request', () => write(pending));
+    return name === 'commit';
+  });
+  const keys = orders(0, 20);
+  for (let i = 0; i < 2; i++) {
+    await place(s, keys);
+    await time(s);
+    await h.nextPoint();
+  }
+  await h.archiver.stop();
+  const counts = new Set<number>();
+  await h.replayAll((model) => counts.add(keys.filter((key) => model.get(key)).length));
+  expect(counts).toEqual(new Set([0, 20]));
+});
+
+it('does not wait after the archiver has stopped', async () => {
   const { h, s } = await open(2);
-  h.archiver.client.process.pause();
-  expect(await time(s, buildExec([FLUSHALL]))).toBeLessThan(MAX_FLUSH_WAIT_MS / 2);
-  h.archiver.client.process.resume();
   await h.archiver.stop();
   expect(await time(s)).toBeLessThan(PROMPT_MS);
 });
@@ -138,11 +177,14 @@ it('ends the wait when the node stops', async () => {
   const { h, s } = await open(2);
   await s.makeLeader(2);
   h.archiver.client.process.pause();
-  const flush = s.send(FLUSHALL, s.node(2));
+  const wait = vi.spyOn(FlushMarks.prototype, 'waitForMark');
+  onTestFinished(() => wait.mockRestore());
+  s.send(FLUSHALL, s.node(2));
   await s.advance(10);
+  expect(wait).not.toHaveResolved();
   const startedAt = s.cluster.timeline.now;
   void s.node(2).running!.node!.stop();
-  await s.awaitReply(flush);
+  await s.until('the wait ends', () => wait.mock.settledResults[0]?.type === 'fulfilled');
   expect(s.cluster.timeline.now - startedAt).toBeLessThan(PROMPT_MS);
 });
 

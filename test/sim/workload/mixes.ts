@@ -7,6 +7,7 @@ import { collections, readAllCollections } from './collections.js';
 import { conditions, readAllPairs } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
 import { expiringStrings } from './expiring-strings.js';
+import { flushes, readFlushedDatabase } from './flushes.js';
 import { hashes, readAllHashes } from './hashes.js';
 import {
   expiringExec,
@@ -101,6 +102,7 @@ const COMMIT_MIX: Mix = [
   [15, bank],
   [45, rewrites],
   [50, renames],
+  [54, flushes],
   [100, transactions],
 ];
 
@@ -167,6 +169,7 @@ const SWARM_WORKLOADS: readonly {
   { feature: 'expiring keys', generate: expiringExec },
   { feature: 'instants', generate: instants },
   { feature: 'popular key', generate: popularKey, readBack: readAllPopularKeyLists },
+  { feature: 'flushes', generate: flushes, readBack: () => [readFlushedDatabase()] },
 ];
 
 const swarmWorkloads = (features: ReadonlySet<Feature>) =>
@@ -205,7 +208,7 @@ export function finalOperations(
     ...readAllRewrites(),
     audit(),
   ];
-  if (focus === 'commits') return transactional;
+  if (focus === 'commits') return [...transactional, readFlushedDatabase()];
   const others = [
     ...readAllHashes(),
     ...readAllCollections(),

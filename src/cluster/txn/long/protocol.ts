@@ -9,6 +9,7 @@ import type { ErrorReply } from '../../../api/reply.js';
 import { ByteReader, ByteWriter } from '../../../common/byte-codec.js';
 import { readValue, writeValue } from '../../../kv/entry/value.js';
 import type { Growth } from '../../../kv/growth.js';
+import type { Execution } from '../../../kv/handler/execute.js';
 import type { NewChunk } from '../../../kv/operation.js';
 import type { Fetch, Fetched, SourceSettings } from '../remote-source.js';
 
@@ -48,6 +49,8 @@ export interface Output {
   readonly itemCount: number;
   /** Empty if the handler has written nothing. */
   readonly growth: Growth;
+  /** See `Execution.flushes`. */
+  readonly flushes: Execution['flushes'];
   /** Whether the parts that were sent replace the result's reply. */
   readonly isStreamed: boolean;
 }

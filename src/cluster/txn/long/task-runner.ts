@@ -220,14 +220,14 @@ class RunningTask implements Budget {
     }
   }
 
-  sendOutput({ result, writes }: Execution): void {
+  sendOutput({ result, writes, flushes }: Execution): void {
     assert(writes.length <= 1, 'a long command and its companions must share one revision');
     const mutations = writes[0] ?? [];
-    this.#sendResult(result, measureGrowth(this.source, mutations));
+    this.#sendResult(result, measureGrowth(this.source, mutations), flushes);
     if (this.#task.logsIntent && !this.#hasEnded) this.#sendChunks(mutations);
   }
 
-  #sendResult(original: Result, growth: Growth): void {
+  #sendResult(original: Result, growth: Growth, flushes: Execution['flushes']): void {
     let result = original;
     // `divide` sends a large reply in parts, and returns `STREAMED` in its place.
     if (this.#task.streams && !isGroupResult(result))
@@ -246,7 +246,16 @@ class RunningTask implements Budget {
     for (const own of results) writeResult(out, own);
     const encoded = out.finish();
     const companionCount = isGroupResult(result) ? results.length - 1 : null;
-    this.#call({ kind: 'output', encoded, companionCount, bytes, itemCount, isStreamed, growth });
+    this.#call({
+      kind: 'output',
+      encoded,
+      companionCount,
+      bytes,
+      itemCount,
+      isStreamed,
+      growth,
+      flushes,
+    });
   }
 
   #sendChunks(mutations: readonly Mutation[]): void {

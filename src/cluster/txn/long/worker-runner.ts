@@ -233,8 +233,9 @@ export class WorkerRunner {
       return attempt.failure;
     }
     command.phase = 'committing';
-    const hasWrites = (output as Output).growth.length > 0;
-    return attempt.prepare({ result: result as Result, writes: [] }, hasWrites, deadline());
+    const { growth, flushes } = output as Output;
+    const execution = { result: result as Result, writes: [], flushes };
+    return attempt.prepare(execution, growth.length > 0, deadline());
   }
 
   /** Ends the attempt of a command that cannot get this many bytes, and frees its memory. */

@@ -51,6 +51,8 @@ export function findOpenTransactions(
     blocking: [
       // A large HSET is applied in chunks. It may have written `status`, but not yet `total`.
       ...locks.chunkedIntents(),
+      // A flush names no keys, so its outcome cannot be added to a view.
+      ...locks.flushesOf(0),
       // A transaction may have locked a key before its expiry, and may still commit a PERSIST. If the
       // query omitted that key as expired, the key would seem to come back to life.
       ...locks.locksOnExpiredKeys(now).filter(locksCoveredKey),
