@@ -42,6 +42,9 @@ export const UID_CLUSTER_VERSION = 15;
 /** Flush locks, intents that flush databases, and the write batches that commit them. */
 export const ATOMIC_FLUSH_CLUSTER_VERSION = 15;
 
+/** RKV.KEYSET between nodes, and intents with `keySetChanges`. */
+export const KEY_SET_CLUSTER_VERSION = 15;
+
 /**
  * In a cluster with users, nodes refuse peers that prove neither a certificate nor the shared secret.
  * Such a cluster does not rise to this version until all its nodes have registered a common credential.

@@ -11,12 +11,15 @@ import type { ChangeRevisions } from './change-revisions.js';
 import type { KeyWrite, TreeResult, WriteBatch } from './entry/types.js';
 import type { TreeSource } from './handler/source.js';
 import { NONE } from './handler/txn.js';
+import { databasesWithSeveral, type KeySetChanges } from './key-set.js';
 import { IntentData } from './participant/intent-data.js';
 import { type LockTable, selectResolved } from './participant/lock-table.js';
 import { hasExpired } from './scan.js';
 import type { Sessions } from './sessions/sessions.js';
 import { toTreeResult } from './tree-write.js';
 import type { WatchHistory } from './watch/history.js';
+
+const NOTHING: readonly never[] = [];
 
 /**
  * Returns an upper estimate of the expiry work that clients have caused. It counts every write to a
@@ -42,6 +45,7 @@ export interface AppliedState {
   readonly locks: LockTable;
   readonly watches: WatchHistory;
   readonly changes: ChangeRevisions;
+  readonly keySets: KeySetChanges;
   readonly commitListeners: Set<CommitListener>;
 }
 
@@ -54,7 +58,7 @@ export interface CommitListener {
 
 /** Returns the batches with any omitted data, and how many expired keys were removed or replaced. */
 export function applyBatches(
-  { state, sessions, locks, watches, changes, commitListeners }: AppliedState,
+  { state, sessions, locks, watches, changes, keySets, commitListeners }: AppliedState,
   logged: readonly WriteBatch[],
 ): { batches: WriteBatch[]; expiredKeys: number } {
   let { revision } = state.descriptor;
@@ -62,6 +66,8 @@ export function applyBatches(
   const batches: WriteBatch[] = [];
   let intentData: IntentData | undefined;
   let committingId = '';
+  /** From the intents whose writes the batches apply. */
+  const crossShardChanges = new Set<number>();
   for (let batch of logged) {
     if (batch.intentData === 'omitted') {
       // The first batch of a commit names the intents, and removes them.
@@ -83,6 +89,11 @@ export function applyBatches(
     changes.onApplied(batch);
     // A rename makes one write depend on a key that another write of the batch replaces.
     const trees = writes.map((write) => applyTree(state, write));
+    if (writes.length > 1) {
+      const changed = writes.filter((write) => isCreationOrDeletion(state, write));
+      for (const database of databasesWithSeveral(changed))
+        keySets.record(database, revision, false);
+    }
     for (const [i, write] of writes.entries()) {
       const tree = trees[i] ?? null;
       const value = tree?.value ?? newValue(state, write);
@@ -90,7 +101,12 @@ export function applyBatches(
       if (applyWrite(state, write, value, tree, revision, extra?.keyRevision ?? revision))
         expiredKeys++;
     }
-    if (extra !== undefined) for (const change of extra.changes) locks.apply(change, state);
+    for (const change of extra?.changes ?? NOTHING) {
+      const isApplying = change.kind === 'commit' || change.kind === 'end-chunk';
+      for (const intent of (isApplying && locks.intents.get(change.id)) || NOTHING)
+        for (const database of intent.keySetChanges ?? NOTHING) crossShardChanges.add(database);
+      locks.apply(change, state);
+    }
     if (commitListeners.size > 0 && batch.intentData !== undefined) {
       if (extra?.changes[0]?.kind === 'commit') committingId = extra.changes[0].id;
       for (const listener of commitListeners) listener.onCommitted(committingId, writes);
@@ -99,15 +115,24 @@ export function applyBatches(
       const watermark =
         batch.flushId === undefined ? revision : must(extra, 'a commit').keyRevision;
       state.clearDatabase(clear.database, watermark, clear);
+      keySets.record(clear.database, revision, batch.flushId !== undefined);
       watches.recordClear(clear, revision);
     }
     if (batch.watch !== undefined) watches.register(batch.watch, revision);
     if (requestId !== null) sessions.record(requestId, batch.replies);
   }
+  for (const database of crossShardChanges) keySets.record(database, revision, true);
   sessions.enforceLimits();
   state.update({ revision });
   for (const listener of commitListeners) listener.onEntryApplied();
   return { batches, expiredKeys };
+}
+
+/** The purge of an expired key is neither. Call before the write is applied. */
+function isCreationOrDeletion(state: ShardState, write: KeyWrite): boolean {
+  const old = state.meta(write);
+  const wasAlive = old !== null && !hasExpired(state, old);
+  return wasAlive === (write.type === NONE);
 }
 
 const treeSource = (state: ShardState): TreeSource => ({

@@ -21,7 +21,14 @@ import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions, WalkOptions } from './commands/keyspace.js';
 import type { ListedExpiries } from './expiry-filter.js';
 import type { Absence, FlushTarget, SourceKey } from './handler/source.js';
-import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './participant/intent.js';
+import type {
+  Chunk,
+  DatabaseEffects,
+  IntentReply,
+  IntentWrite,
+  KeyId,
+  KeyIdRange,
+} from './participant/intent.js';
 import type { Request } from './request.js';
 import type { AggregatePart, ShardOptions } from './search/aggregate/plan.js';
 import type { SearchResult, TextStatistics, Window } from './search/types.js';
@@ -191,10 +198,7 @@ export type Operation =
       readonly leaseMs: number;
       /** All of the attempt's buckets. Null for a read, which only checks that it holds the grant. */
       readonly participants: Uint8Array | null;
-      /** Set if the attempt flushes databases. See the intent's fields of the same names. */
-      readonly flush?:
-        | { readonly flushes: readonly FlushTarget[]; readonly watermark: Revision }
-        | undefined;
+      readonly databaseEffects?: DatabaseEffects | undefined;
       readonly items: readonly PrepareItem[];
     }
   /** Applies or drops the intents, and releases all locks. A long command's chunks go first, a few at a time. */

@@ -26,6 +26,7 @@ import {
   ShardSource,
 } from './evaluation/shard-source.js';
 import { RESTORING } from './handler/errors.js';
+import type { KeySetReport } from './key-set.js';
 import { MAX_ABANDONED_LOADS } from './loading/loader.js';
 import {
   bucketRange,
@@ -182,7 +183,8 @@ export class Reader {
     const state = this.#state;
     const buckets = coveredBuckets(bucketRange(read), state.descriptor.range);
     if (buckets === null) return { kind: 'moved' };
-    const isCount = read.kind === 'command' && read.name === 'dbsize';
+    const isCount =
+      read.kind === 'command' && (read.name === 'dbsize' || read.name === 'rkv.keyset');
     if (this.#isRestoring(buckets, isCount)) return Promise.reject(replyError(RESTORING.reply));
     if (waitsForLocks(read)) {
       const table = this.#shard.locks;
@@ -257,6 +259,18 @@ export class Reader {
     switch (name) {
       case 'dbsize':
         return { kind: 'reply', reply: state.counts(database, buckets).keys };
+      case 'rkv.keyset': {
+        const { keySets } = this.#shard;
+        const reply: KeySetReport = [
+          buckets.first,
+          buckets.last,
+          state.descriptor.revision,
+          state.counts(database, buckets).keys,
+          keySets.changedAt(database, 'cross-shard'),
+          keySets.changedAt(database, 'any'),
+        ];
+        return { kind: 'reply', reply };
+      }
       case 'randomkey': {
         this.#lastPicks ??= newResumeCache();
         const request = { database, random: createPrng(seed), buckets, lastPicks: this.#lastPicks };

@@ -30,6 +30,7 @@ import { ChangeRevisions } from './change-revisions.js';
 import { decodeConfig, decodeEntry } from './entry/codec.js';
 import type { EntryPayload, WriteBatch } from './entry/types.js';
 import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
+import { KeySetChanges } from './key-set.js';
 import { prefetchBatches } from './loading/prefetch.js';
 import type { ShardWork } from './operation.js';
 import { LockTable } from './participant/lock-table.js';
@@ -113,6 +114,7 @@ export class StateMachine implements AppliedState {
   locks: LockTable;
   watches: WatchHistory;
   changes: ChangeRevisions;
+  keySets: KeySetChanges;
   readonly commitListeners = new Set<CommitListener>();
   /** The running total of `countExpiringWrites`, by which expiry paces itself. Not replicated. */
   expiringWrites = 0;
@@ -130,6 +132,7 @@ export class StateMachine implements AppliedState {
     this.watches = watches;
     this.locks = locks;
     this.changes = new ChangeRevisions(options.state.descriptor.revision);
+    this.keySets = new KeySetChanges(options.state.descriptor.revision);
     this.#options = options;
     this.state = options.state;
     this.sessions = sessions;
@@ -295,6 +298,7 @@ export class StateMachine implements AppliedState {
     this.locks = LockTable.copyOf([this.locks, mergeSource.locks], state.descriptor.range);
     this.watches = WatchHistory.inherit(state, [this.watches, mergeSource.watches]);
     this.changes = new ChangeRevisions(state.descriptor.revision);
+    this.keySets = new KeySetChanges(state.descriptor.revision);
     return { merge: { request, source, targetBefore } };
   }
 }

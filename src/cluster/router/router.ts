@@ -7,6 +7,7 @@
  * after the commit, and never for a discarded attempt. The request completes once they are delivered.
  */
 
+import { KEY_SET_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { MAX_REQUEST_BYTES } from '../../api/limits.js';
 import {
   type ChannelMessage,
@@ -45,7 +46,7 @@ import {
   type SingleRequest,
 } from '../../kv/request.js';
 import type { Replied } from '../../kv/routing.js';
-import { contains } from '../../shard/descriptor.js';
+import { contains, hasAllBuckets } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import type { AttemptDeps } from '../txn/attempt.js';
@@ -56,6 +57,7 @@ import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
 import { Resolver } from '../txn/resolver.js';
 import { deadlineAfter } from './deadline.js';
 import { FlushRouter } from './flush-router.js';
+import { countWithoutLocks } from './key-count.js';
 import { OperationClient } from './operation-client.js';
 import { hasOmittedReply, recoverReads } from './recover-reads.js';
 import { RoutingContext } from './routing-context.js';
@@ -219,6 +221,18 @@ export class ShardRouter implements Router {
       plan.buckets && contains(requested, plan.buckets.first) ? plan.buckets : requested;
     const { isScan, merge } = plan;
     const work = { ...command, buckets };
+    const { routing } = this.#context;
+    const hasKeySets = routing.clusterVersion() >= KEY_SET_CLUSTER_VERSION;
+    // A node of an earlier release would not know the command. Without reports, a reader sees no change.
+    if (command.name === 'rkv.keyset' && !hasKeySets) {
+      done([]);
+      return;
+    }
+    const spansShards = hasAllBuckets(buckets) && routing.firstBuckets().length > 1;
+    if (command.name === 'dbsize' && hasKeySets && spansShards && routed.read.kind !== 'stale') {
+      void this.#countKeys({ ...routed, work }, done);
+      return;
+    }
     scatterGather(this.#context, { ...routed, work }, isScan ? this.#scans : null, (all) =>
       done(
         all instanceof RkvError
@@ -232,6 +246,13 @@ export class ShardRouter implements Router {
     const isPublishing =
       work.kind === 'group' ? work.members.every(isPublishRequest) : isPublishRequest(work);
     return isPublishing && this.#pubsub.isCutOffFromSubscribers();
+  }
+
+  /** DBSIZE. If commands that create or delete several keys keep interfering, it runs as a transaction. */
+  async #countKeys(routed: Routed<CommandRequest>, done: Done): Promise<void> {
+    const count = await countWithoutLocks(this, routed);
+    if (count !== null) done(count);
+    else this.#send(routed, 0, [], (result) => this.#finish(routed, result, done));
   }
 
   async #publishNow({ trace }: Routed, { name, args }: CommandRequest): Promise<Reply> {

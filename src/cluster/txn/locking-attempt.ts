@@ -66,7 +66,13 @@ import { ALL_BUCKETS, runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_TOTAL_RANGES } from './limits.js';
 import { LockedRanges, type NewRanges } from './locked-ranges.js';
 import { chooseLockingPolicy, type LockingPolicy } from './locking-policy.js';
-import { addReplies, addWrites, type PrepareDraft, refusalOutcome } from './prepare.js';
+import {
+  addReplies,
+  addWrites,
+  type PrepareDraft,
+  refusalOutcome,
+  toDatabaseEffects,
+} from './prepare.js';
 import type { Access, Fetched } from './remote-source.js';
 import { planStagedLocks } from './staged-locks.js';
 import { CONFLICT, type InDoubt, type Outcome, type Transaction } from './transaction.js';
@@ -512,7 +518,7 @@ export class LockingAttempt extends Attempt {
    * @param hasMutations - Whether there are any, in `writes` or in staged chunks.
    */
   async prepare(
-    { result, writes, flushes }: Omit<Execution, 'kind'>,
+    execution: Omit<Execution, 'kind'>,
     hasMutations: boolean,
     deadline: MonoMs,
   ): Promise<Outcome> {
@@ -521,10 +527,11 @@ export class LockingAttempt extends Attempt {
     if (revocation !== null) return this.abort().then(() => revocation);
     const { id, logsIntent } = this.#options;
     const identity = logsIntent ? this.#identityForPrepare() : null;
-    // No flushed key is above the revision at which its shard granted the flush lock.
-    const watermark = (this.revision - 1) as Revision;
-    const flush = flushes?.length ? { flushes, watermark } : undefined;
-    const hasWrites = hasMutations || flush !== undefined;
+    const { result, writes } = execution;
+    const clusterVersion = this.deps.routing.clusterVersion();
+    const databaseEffects = toDatabaseEffects(execution, this.revision, clusterVersion);
+    const isFlush = databaseEffects?.flushes !== undefined;
+    const hasWrites = hasMutations || isFlush;
     const drafts = this.#draftPrepare(hasWrites);
     addWrites(drafts, writes, this.revision);
     if (identity) addReplies(drafts, this.txn, identity.requestId, result);
@@ -538,7 +545,7 @@ export class LockingAttempt extends Attempt {
     };
     this.#hasSentPrepare = true;
     await this.send(
-      { kind: 'prepare', id, leaseMs, participants, flush, items },
+      { kind: 'prepare', id, leaseMs, participants, databaseEffects, items },
       (answer, own) => {
         if (answer.outcome === 'prepared') votes.preparedBuckets += own.length;
         else votes.refusals.push(answer);
@@ -551,7 +558,7 @@ export class LockingAttempt extends Attempt {
     this.txn.request.trace?.enter(Phase.replication);
     // Applying chunks takes long, and the client's next command would only wait for these keys.
     // Likewise after a flush, which a client also expects to see in statistics that wait for no lock.
-    if (this.#policy.isLong || flush !== undefined) await resolved;
+    if (this.#policy.isLong || isFlush) await resolved;
     return outcome;
   }
 

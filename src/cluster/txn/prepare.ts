@@ -4,6 +4,7 @@
  * @see docs/internals/transactions.md, "Operations" and "Identity"
  */
 
+import { KEY_SET_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { fromRecorded, isGroupResult, type Result } from '../../api/reply.js';
 import { isSameRequest, type RequestId } from '../../api/request.js';
 import { must } from '../../common/assert.js';
@@ -11,7 +12,7 @@ import { RkvError } from '../../common/errors.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { mutationBytes } from '../../kv/handler/source.js';
 import type { PrepareItem } from '../../kv/operation.js';
-import type { IntentReply, IntentWrite } from '../../kv/participant/intent.js';
+import type { DatabaseEffects, IntentReply, IntentWrite } from '../../kv/participant/intent.js';
 import type { Refusal } from '../../kv/participant/participant.js';
 import { isFlushCommand } from '../../kv/request.js';
 import { toStoredResult } from '../../kv/sessions/stored-result.js';
@@ -44,6 +45,24 @@ export function addWrites(
       item.writes.push({ revision, mutation });
     }
   }
+}
+
+/**
+ * Returns undefined if there are none.
+ *
+ * @param revision - That of the attempt's writes. Each shard was below it when it granted a flush lock.
+ */
+export function toDatabaseEffects(
+  { flushes = [], keySetChanges = [] }: Pick<Execution, 'flushes' | 'keySetChanges'>,
+  revision: Revision,
+  clusterVersion: number,
+): DatabaseEffects | undefined {
+  const changesKeySet = keySetChanges.length > 0 && clusterVersion >= KEY_SET_CLUSTER_VERSION;
+  if (flushes.length === 0 && !changesKeySet) return undefined;
+  return {
+    ...(flushes.length > 0 && { flushes, watermark: (revision - 1) as Revision }),
+    ...(changesKeySet && { keySetChanges }),
+  };
 }
 
 /**

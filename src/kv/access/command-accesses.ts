@@ -71,6 +71,7 @@ const EQUIVALENTS: ReadonlyMap<string, readonly AclCommand[]> = new Map(
     'rkv.set': [REDIS.set],
     'rkv.del': [REDIS.del],
     'rkv.scan': [REDIS.scan],
+    'rkv.keyset': [REDIS.scan],
     'rkv.walk': [REDIS.scan],
     'rkv.usage': [REDIS.scan],
     'rkv.revision': [REDIS.exists],

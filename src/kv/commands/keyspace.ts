@@ -237,8 +237,6 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Counts the keys of a database.',
-    differs:
-      'Outside MULTI and scripts, shards are counted independently, not at a single point in time.',
     handler: (txn) => txn.countKeys(),
     accesses: () => [SCAN_ALL],
     plan: () => ({
@@ -291,9 +289,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(N) with N keys',
     summary: 'Lists the keys that match a pattern.',
-    differs:
-      'Outside MULTI and scripts, not a point-in-time snapshot. The reply is limited by ' +
-      '--memory.',
+    differs: 'The reply is limited by --memory.',
     accesses: (args) => [scanPrefix(literalPrefix(arg(args, 0)))],
     handler(txn, args) {
       const pattern = arg(args, 0);
@@ -313,6 +309,18 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
       return output === 'ITEMS' ? [run(REDIS.scan, REDIS.get), range] : [range];
     },
     plan: planScan,
+  },
+  {
+    name: 'rkv.keyset',
+    arity: 1,
+    ...rkvCommand('readonly'),
+    complexity: 'O(1) for each shard',
+    summary:
+      'Returns for each shard its first and last bucket, its revision, its number of keys, and the ' +
+      'revisions at which a cross-shard command, and any command, last created or deleted several keys. ' +
+      'DBSIZE and KEYS are built on it.',
+    accesses: () => [SCAN_ALL],
+    plan: () => ({ kind: 'all-shards', isScan: false, merge: (reports) => reports }),
   },
   {
     name: 'rkv.walk',

@@ -164,6 +164,11 @@ export class BufferedKey implements Key {
     return this.#stored !== null;
   }
 
+  /** Whether the transaction has created or deleted the key, as far as a client can tell. */
+  get isCreatedOrDeleted(): boolean {
+    return this.exists !== (this.wasStored && !this.#hasExpired);
+  }
+
   get type(): number {
     return this.#state.type;
   }

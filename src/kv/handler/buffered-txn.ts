@@ -27,6 +27,7 @@ import { runImport } from '../commands/import.js';
 import { type Args, type CommandSpec, fitsArity, isWrite, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { ATOMIC, runAtomic, runOnce } from '../commands/transaction.js';
+import { databasesWithSeveral } from '../key-set.js';
 import type { BatchMember, BatchRequest, CommandRequest, SingleRequest } from '../request.js';
 import {
   ARGUMENT_STEPS,
@@ -47,7 +48,7 @@ import type { Audience, FunctionLibrary, Key, KeyPage, ScriptIdentity, Txn } fro
 import { UndoLog } from './undo-log.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
-const NO_FLUSHES: readonly never[] = [];
+const NO_DATABASES: readonly never[] = [];
 /** The memory of an open key, apart from its name and value. */
 const OPEN_KEY_BYTES = 256;
 
@@ -125,7 +126,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   /** The writes of a successful `run`. */
   mutations = NO_MUTATIONS;
   /** What a successful `run` has flushed. That takes effect before `mutations`. */
-  flushes: readonly FlushTarget[] = NO_FLUSHES;
+  flushes: readonly FlushTarget[] = NO_DATABASES;
   /** Whether `call` has run a write command, even one that failed or changed nothing. */
   hasCalledWrite = false;
   readonly #seed: number;
@@ -141,7 +142,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   /** By database and name. Omits the first key, so that most commands need no map. */
   readonly #keysByName: (NameMap<BufferedKey> | undefined)[] = [];
   /** Oldest first. Omits a flush of databases that an earlier one covers. */
-  #flushes: readonly Flush[] = NO_FLUSHES;
+  #flushes: readonly Flush[] = NO_DATABASES;
   #listing: KeyListing | null = null;
   #reporter: KeyReporter | null = null;
   /** In an import batch, only the Redis server that is being followed decides what has expired. */
@@ -174,6 +175,13 @@ export class BufferedTxn implements Txn, KeyOwner {
   /** Whether any key that the request has opened exists. */
   get hasExistingKey(): boolean {
     return this.#keys.some((key) => key.exists);
+  }
+
+  /** The databases in which a successful `run` has created or deleted several keys. */
+  get keySetChanges(): readonly number[] {
+    if (this.mutations.length < 2) return NO_DATABASES;
+    const changed = this.#keys.filter((key) => key.isCreatedOrDeleted);
+    return databasesWithSeveral(changed.map(({ ref }) => ref));
   }
 
   get random(): Prng {

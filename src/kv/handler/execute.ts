@@ -39,6 +39,8 @@ export interface Execution {
   readonly writes: readonly (readonly Mutation[])[];
   /** Takes effect before `writes`, which then has at most one list. Default: none. */
   readonly flushes?: readonly FlushTarget[] | undefined;
+  /** The databases in which one request has created or deleted several keys. Default: none. */
+  readonly keySetChanges?: readonly number[] | undefined;
   /** Whether `isReadLike` holds for every request that ran. */
   readonly isReadLike?: boolean;
 }
@@ -67,8 +69,15 @@ export function execute(
   const txn = new BufferedTxn(source, seed, budget);
   const result = txn.run(request);
   const writes = txn.mutations.length === 0 ? NO_WRITES : [txn.mutations];
-  const { flushes } = txn;
-  return { kind: 'ran', result, writes, flushes, isReadLike: isReadLike(request, txn, result) };
+  const { flushes, keySetChanges } = txn;
+  return {
+    kind: 'ran',
+    result,
+    writes,
+    flushes,
+    keySetChanges,
+    isReadLike: isReadLike(request, txn, result),
+  };
 }
 
 /**
@@ -114,6 +123,7 @@ function executeGroup(
   let steps = 0;
   let areReadLike = true;
   let flushes: Execution['flushes'];
+  const keySetChanges = new Set<number>();
   for (const member of members) {
     const txn = new BufferedTxn(overlay, seed + results.length, budget);
     let own: SingleResult;
@@ -133,6 +143,7 @@ function executeGroup(
     areReadLike &&= isReadLike(member, txn, own);
     if (txn.mutations.length > 0) overlay.writes.push(txn.mutations);
     steps += txn.steps;
+    for (const database of txn.keySetChanges) keySetChanges.add(database);
     // The overlay cannot show a flush to later members. Earlier ones have not written: see `scanKeys`.
     flushes = txn.flushes;
     if (flushes.length > 0 || bytes > MAX_GROUP_OUTPUT_BYTES || steps > budget.steps) break;
@@ -142,6 +153,7 @@ function executeGroup(
     result: { memberResults: results },
     writes: overlay.writes,
     flushes,
+    keySetChanges: [...keySetChanges],
     isReadLike: areReadLike,
   };
 }
@@ -160,7 +172,8 @@ function executeWithCompanions(
     const run = txn.runWithCompanions(first, companions, steps);
     if (run.kind === 'ran') {
       const writes = txn.mutations.length === 0 ? NO_WRITES : [txn.mutations];
-      return { kind: 'ran', result: { memberResults: run.results.map(toRecorded) }, writes };
+      const result = { memberResults: run.results.map(toRecorded) };
+      return { kind: 'ran', result, writes, keySetChanges: txn.keySetChanges };
     }
     companions = companions.slice(0, run.fittingCount);
   }

@@ -6,7 +6,6 @@
 
 import { fromRecorded, type Result, replyBytes, toRecorded } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
-import { must } from '../../common/assert.js';
 import { ByteWriter } from '../../common/byte-codec.js';
 import { type ByteKey, fromByteKey, type Patch } from '../../common/bytes.js';
 import { type EpochMs, epochMs } from '../../common/time.js';
@@ -84,8 +83,16 @@ export interface IntentReply {
   readonly result: Result;
 }
 
+/** What an attempt does to whole databases. It is the same in all its intents. No list is empty. */
+export interface DatabaseEffects extends Pick<LockScope, 'flushes'> {
+  /** Set with `flushes`, which hide the keys up to this revision. It is just below that of the writes. */
+  readonly watermark?: Revision | undefined;
+  /** The databases in which one of its requests creates or deletes several keys. See key-set.ts. */
+  readonly keySetChanges?: readonly number[] | undefined;
+}
+
 /** One attempt's replicated state in some buckets of a shard. */
-export interface Intent extends LockScope {
+export interface Intent extends LockScope, DatabaseEffects {
   readonly id: string;
   /** `committed` is a commit marker, which has no keys, writes or replies. */
   readonly state: 'prepared' | 'committed';
@@ -98,8 +105,6 @@ export interface Intent extends LockScope {
   /** Followers leave them encoded until the commit. */
   readonly writes: readonly IntentWrite[] | Uint8Array;
   readonly replies: readonly IntentReply[];
-  /** Set with `flushes`, which hide the keys up to this revision. It is just below that of `writes`. */
-  readonly watermark?: Revision | undefined;
 }
 
 /** Locks and writes that are logged ahead of the intent. Only a long command's chunks have writes. */
@@ -153,13 +158,16 @@ export function divideByBucket(intent: Intent): readonly Intent[] {
 /** What a locked key or range adds to an intent, beyond its name. */
 export const LOCK_OVERHEAD_BYTES = 8;
 
+/** Enough for both lists with all user databases. */
+const MAX_DATABASE_EFFECTS_BYTES = 128;
+
 /** Returns an upper bound on the encoded size. */
 export function intentBytes(intent: Intent): number {
   const { id, buckets, participants, keys, sharedKeys, ranges, writes, replies } = intent;
   let size = 56 + id.length + buckets.length + participants.length;
   for (const key of keys) size += LOCK_OVERHEAD_BYTES + key.length;
   for (const key of sharedKeys) size += LOCK_OVERHEAD_BYTES + key.length;
-  if (intent.flushes !== undefined) size += LOCK_OVERHEAD_BYTES * (2 + intent.flushes.length);
+  if (formatOf(intent) === 'extended') size += MAX_DATABASE_EFFECTS_BYTES;
   for (const [from, to] of ranges) size += LOCK_OVERHEAD_BYTES + from.length + to.length;
   for (const { result } of replies) size += 80 + replyBytes(toRecorded(result));
   if (writes instanceof Uint8Array) return size + writes.length;
@@ -220,18 +228,22 @@ const KEYS = list(text);
 const BUCKETS = list(byte);
 const KEY_RANGES = list(KEY_RANGE);
 const INTENT_REPLIES = list(INTENT_REPLY);
-const FLUSHES = list(nullable(uint()));
-/** `shared` is a prepared intent that ends with its `sharedKeys`. `flushing` also has `flushes` and `watermark` after those. */
-const INTENT_FORMAT = oneOf('intent state', ['prepared', 'committed', 'shared', 'flushing']);
+const DATABASE_EFFECTS = struct<DatabaseEffects>({
+  flushes: optional(list(nullable(uint()))),
+  watermark: optional(uint(revision)),
+  keySetChanges: optional(list(byte)),
+});
+/** `shared` is a prepared intent that ends with its `sharedKeys`. In `extended`, its `DatabaseEffects` follow those. */
+const INTENT_FORMAT = oneOf('intent state', ['prepared', 'committed', 'shared', 'extended']);
 
-function formatOf({ state, sharedKeys, flushes }: Intent) {
-  if (flushes !== undefined) return 'flushing';
+function formatOf({ state, sharedKeys, flushes, keySetChanges }: Intent) {
+  if (flushes !== undefined || keySetChanges !== undefined) return 'extended';
   return sharedKeys.length > 0 ? 'shared' : state;
 }
 
 export const INTENT = layout<Intent>(
   (out, intent) => {
-    const { writes, sharedKeys, flushes } = intent;
+    const { writes, sharedKeys } = intent;
     const format = formatOf(intent);
     out.text(intent.id);
     INTENT_FORMAT.write(out, format);
@@ -243,10 +255,8 @@ export const INTENT = layout<Intent>(
     if (writes instanceof Uint8Array) out.bytes(writes);
     else out.bytesFrom(toScratch(writes));
     INTENT_REPLIES.write(out, intent.replies);
-    if (format === 'shared' || format === 'flushing') KEYS.write(out, sharedKeys);
-    if (flushes === undefined) return;
-    FLUSHES.write(out, flushes);
-    out.varint(must(intent.watermark, 'the watermark of a flush'));
+    if (format === 'shared' || format === 'extended') KEYS.write(out, sharedKeys);
+    if (format === 'extended') DATABASE_EFFECTS.write(out, intent);
   },
   (reader) => {
     const id = reader.text();
@@ -261,11 +271,8 @@ export const INTENT = layout<Intent>(
       ranges: KEY_RANGES.read(reader),
       writes: reader.bytes(),
       replies: INTENT_REPLIES.read(reader),
-      sharedKeys: format === 'shared' || format === 'flushing' ? KEYS.read(reader) : [],
-      ...(format === 'flushing' && {
-        flushes: FLUSHES.read(reader),
-        watermark: revision(reader.varint()),
-      }),
+      sharedKeys: format === 'shared' || format === 'extended' ? KEYS.read(reader) : [],
+      ...(format === 'extended' && DATABASE_EFFECTS.read(reader)),
     };
   },
 );

@@ -39,11 +39,11 @@ export function assertMayPrepare(
   locks: LockTable,
   grant: Grant,
   scope: Omit<LockScope, 'ranges'>,
-  { participants, items, flush }: OperationOf<'prepare'>,
+  { participants, items, databaseEffects }: OperationOf<'prepare'>,
 ): void {
   assert(!grant.isReadOnly, 'a read-only attempt must not log an intent');
   assertNoConflict(locks, grant, scope);
-  for (const database of flush?.flushes ?? [])
+  for (const database of databaseEffects?.flushes ?? [])
     assert(grant.flushes?.includes(database), 'a flushed database must be locked');
   for (const { bucket, writes, replies } of items) {
     // Recovery asks only the participants, and would decide without this bucket.

@@ -315,7 +315,7 @@ export class Participant {
       writes,
       replies,
       sharedKeys,
-      ...operation.flush,
+      ...operation.databaseEffects,
     };
     return effects({ outcome: 'prepared' }, [{ kind: 'intent', intent }]);
   }

@@ -1,5 +1,5 @@
 /**
- * SCAN, KEYS and DBSIZE outside MULTI. They take no locks, and show a cluster client only this node's
+ * SCAN, KEYS and DBSIZE outside MULTI. They normally take no locks, and show a cluster client only this node's
  * share of the keys. Scans proceed in bucket order, one shard at a time. The cursor format is in
  * `kv/scan-cursor.ts`.
  */
@@ -13,6 +13,7 @@ import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../../common/bytes.
 import { formatInteger } from '../../common/decimal.js';
 import { parseCursor, parseScanOptions } from '../../kv/commands/scan-options.js';
 import { findSpec } from '../../kv/commands/table.js';
+import { hasKeySetChanged, type KeySetReport } from '../../kv/key-set.js';
 import { commandRequest } from '../../kv/request.js';
 import {
   decodeCursor,
@@ -233,15 +234,43 @@ async function cursorWouldRewind(scan: Scan, { bucket, after }: ScanPosition): P
   return next?.bucket === bucket && next.after !== null && Buffer.compare(next.after, after) <= 0;
 }
 
+/** Lists the keys page by page. If that may have seen half of a command, lists them again under a lock. */
 async function listKeys(call: LocalCall, spool: ReplySpool): Promise<void> {
   const { args, context, out } = call;
   const buckets = await listedBuckets(call, 'keys');
   const scan = { ...call, pattern: args[0] as Uint8Array, type: null, spool, buckets };
   let from = clampToBuckets(buckets, { bucket: 0, after: null });
+  const before = await readKeySets(scan);
   while (from !== null) {
     const page: KeyPage = await readPage(scan, { position: from, hash: 0 }, PAGE_SIZE);
     if (!(await collect(scan, page))) return out.error(tooManyKeys(context.limits.keysReplyBytes));
     from = page.next;
+  }
+  if (!hasKeySetChanged(before, await readKeySets(scan), 'any')) return writeKeys(scan);
+  spool.close();
+  await withSpool((_, fresh) => listKeysUnderLock({ ...scan, spool: fresh }))(call);
+}
+
+async function readKeySets({ client, buckets, route }: Scan): Promise<KeySetReport[]> {
+  const command: Command = { name: 'rkv.keyset', database: client.database, args: [] };
+  const replies = await Promise.all(
+    buckets.map((range) => route(commandRequest({ ...command, buckets: range }))),
+  );
+  return replies.flatMap((reply) => unwrapReply<KeySetReport[]>(reply));
+}
+
+/** Runs the handler that KEYS has in a transaction. */
+async function listKeysUnderLock(scan: Scan): Promise<void> {
+  const { args, buckets, client, context, execute, out, spool } = scan;
+  const reply = await execute({ name: 'keys', database: client.database, args });
+  const keys = unwrapReply<readonly Uint8Array[]>(reply);
+  for (let i = 0; i < keys.length; i += PAGE_SIZE) {
+    const page = keys.slice(i, i + PAGE_SIZE);
+    await context.scheduler.runTimed(() =>
+      spool.write(page.filter((key) => isInBuckets(buckets, key))),
+    );
+    if (spool.bytes > context.limits.keysReplyBytes)
+      return out.error(tooManyKeys(context.limits.keysReplyBytes));
   }
   await writeKeys(scan);
 }

@@ -33,6 +33,7 @@ describe('a merge during a shard-wide command', () => {
   it('repartitions if the merged shard splits again', () => {
     const fixture = setup();
     const { state, run, responses, clock } = fixture;
+    state.clusterVersion = 14;
     run('dbsize', []);
     state.forwarded[0]?.done(integer(1));
     merge(fixture);

@@ -89,6 +89,7 @@ describe('a split during a command', () => {
   it('sends a shard-wide command to both shards', () => {
     const fixture = setup();
     const { state, run, responses } = fixture;
+    state.clusterVersion = 14;
     run('dbsize', []);
     expect(state.local).toHaveLength(1);
     expect(state.forwarded).toHaveLength(1);

@@ -47,7 +47,7 @@ export function setup() {
       [groupId(1), localNode],
       [groupId(2), nodeId(2)],
     ]),
-    /** Below `ATOMIC_FLUSH_CLUSTER_VERSION`, a flush is a write that goes to each shard. */
+    /** Below 15, a flush and DBSIZE are plain commands that go to each shard. */
     clusterVersion: Infinity,
     localLeads: true,
     localReadable: true,

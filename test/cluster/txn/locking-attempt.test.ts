@@ -41,7 +41,8 @@ async function start(expiresAt: number | null = null, isLong = false) {
       if (each.bucket !== shards.silentBucket) onResult(answer(kind, each), [each]);
   };
   const resolver = { commit: vi.fn(), abort: vi.fn() };
-  const deps = { routing: environment(manualClock()), operations: { send }, resolver };
+  const routing = { ...environment(manualClock()), clusterVersion: () => Infinity };
+  const deps = { routing, operations: { send }, resolver };
   const txn = newTransaction({ identity: withClientId() });
   if (isLong) txn.next({ kind: 'over-budget' });
   const attempt = new LockingAttempt(deps as unknown as AttemptDeps, txn, {

@@ -22,7 +22,10 @@ afterEach(async () => {
 const routerOver = (driver: Driver): Router => ({
   execute({ work }, done) {
     void driver.readRaw(work).then((result) => {
-      done(result.kind === 'reply' ? replyOf(result) : new RkvError('INTERNAL', result.kind));
+      if (result.kind !== 'reply') done(new RkvError('INTERNAL', result.kind));
+      // The router lists the reports of all shards.
+      else if (work.kind === 'command' && work.name === 'rkv.keyset') done([replyOf(result)]);
+      else done(replyOf(result));
     });
   },
 });

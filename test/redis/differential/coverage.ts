@@ -76,6 +76,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   'rkv.set': ['test/kv/commands/rkv.test.ts', 'rkv.set'],
   'rkv.del': ['test/kv/commands/rkv.test.ts', 'rkv.del'],
   'rkv.scan': ['test/kv/commands/rkv.test.ts', 'rkv.scan'],
+  'rkv.keyset': ['test/sim/scenarios/key-sets.test.ts', 'rkv.keyset'],
   'rkv.walk': ['test/kv/bucket-scan.test.ts', 'rkv.walk'],
   'rkv.usage': ['test/kv/usage-scan.test.ts', 'rkv.usage'],
   'rkv.purge': ['test/kv/expiry.test.ts', 'rkv.purge'],

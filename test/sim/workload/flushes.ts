@@ -95,6 +95,12 @@ const getStrings: OperationGenerator = () =>
     },
   });
 
+const countKeys: OperationGenerator = () =>
+  read('dbsize of a flushed database', inDatabase('dbsize'), {
+    checkAtomic: (reply) =>
+      [null, 0, GENERATION_KEYS].includes(replyCount(reply)) ? null : `DBSIZE is ${reply}`,
+  });
+
 /** Describes what is wrong with the reply of `readFlushedDatabase`, or returns null. */
 function findMixture(reply: Reply): string | null {
   if (!isArrayReply(reply)) return null;
@@ -130,8 +136,9 @@ const MIX: Mix = [
   [25, replace('write after a flush', [['set', '{c}dropped', '1'], ['flushdb']])],
   [45, replace('write in a flushed database', [['del', ...PLACES]])],
   [65, rename],
-  [80, getOne],
-  [90, getStrings],
+  [75, getOne],
+  [82, getStrings],
+  [92, countKeys],
   [100, readFlushedDatabase],
 ];
 

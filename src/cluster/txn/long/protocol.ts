@@ -49,8 +49,7 @@ export interface Output {
   readonly itemCount: number;
   /** Empty if the handler has written nothing. */
   readonly growth: Growth;
-  /** See `Execution.flushes`. */
-  readonly flushes: Execution['flushes'];
+  readonly effects: Pick<Execution, 'flushes' | 'keySetChanges'>;
   /** Whether the parts that were sent replace the result's reply. */
   readonly isStreamed: boolean;
 }

@@ -62,6 +62,7 @@ import {
   type Call,
   ITEM_HEAP_BYTES,
   MIN_WORKER_BYTES,
+  type Output,
   type WorkerTask,
 } from './protocol.js';
 
@@ -220,14 +221,14 @@ class RunningTask implements Budget {
     }
   }
 
-  sendOutput({ result, writes, flushes }: Execution): void {
+  sendOutput({ result, writes, flushes, keySetChanges }: Execution): void {
     assert(writes.length <= 1, 'a long command and its companions must share one revision');
     const mutations = writes[0] ?? [];
-    this.#sendResult(result, measureGrowth(this.source, mutations), flushes);
+    this.#sendResult(result, measureGrowth(this.source, mutations), { flushes, keySetChanges });
     if (this.#task.logsIntent && !this.#hasEnded) this.#sendChunks(mutations);
   }
 
-  #sendResult(original: Result, growth: Growth, flushes: Execution['flushes']): void {
+  #sendResult(original: Result, growth: Growth, effects: Output['effects']): void {
     let result = original;
     // `divide` sends a large reply in parts, and returns `STREAMED` in its place.
     if (this.#task.streams && !isGroupResult(result))
@@ -254,7 +255,7 @@ class RunningTask implements Budget {
       itemCount,
       isStreamed,
       growth,
-      flushes,
+      effects,
     });
   }
 

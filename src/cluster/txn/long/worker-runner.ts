@@ -233,8 +233,8 @@ export class WorkerRunner {
       return attempt.failure;
     }
     command.phase = 'committing';
-    const { growth, flushes } = output as Output;
-    const execution = { result: result as Result, writes: [], flushes };
+    const { growth, effects } = output as Output;
+    const execution = { result: result as Result, writes: [], ...effects };
     return attempt.prepare(execution, growth.length > 0, deadline());
   }
 
