@@ -18,7 +18,7 @@ const SPECS = [
 ];
 
 /** Not available in Redis 7.0. */
-const NEWER = new Set(['delex', 'delifeq', 'digest', 'msetex']);
+const NEWER = new Set(['delex', 'delifeq', 'digest', 'increx', 'msetex']);
 
 type Token = string | number | Uint8Array;
 const bytes = (token: Token): Uint8Array =>
