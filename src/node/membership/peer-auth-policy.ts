@@ -50,7 +50,13 @@ export class PeerAuthPolicy {
       if (!hadPeerCredential) await dataDir.update({ hadPeerCredential: true });
       return;
     }
-    const needsCredential = this.#knowsUsers || (adminPassword !== null && !bootstrapped);
+    // This node has told the others that they may start to require a credential.
+    const hasAgreed =
+      this.#recordedCredentials.length > 0 &&
+      dataDir.identity.clusterVersion >= PEER_AUTH_CLUSTER_VERSION &&
+      this.#meta.metadata.users !== undefined;
+    const needsCredential =
+      this.#knowsUsers || hasAgreed || (adminPassword !== null && !bootstrapped);
     if (needsCredential && currentMembers(this.#meta.metadata).length > 1) {
       const message = 'a cluster with users and several nodes needs TLS or --peer-secret-file';
       const hint = bootstrapped ? 'give this node the same file as the others' : PEER_SECRET_REMEDY;
