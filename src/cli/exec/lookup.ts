@@ -20,7 +20,7 @@ const ALTERNATIVES: readonly (readonly [names: string, hint: string])[] = [
   ['auth hello', '--user and --password-file'],
   ['acl', 'rkv user'],
   ['client', 'rkv client list'],
-  ['config', 'rkv config'],
+  ['config ft.config', 'rkv config'],
   ['slowlog latency', 'rkv slowlog'],
   ['save bgsave bgrewriteaof lastsave', 'rkv backup create'],
   ['select', '--database, or rkv exec - for several commands'],
