@@ -20,7 +20,7 @@ import type { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/time.js';
 import { ERROR_TRAILER, KV_SESSION_PATH } from '../rpc/codec/client/admin.js';
 import { decodeError } from '../rpc/codec/client/error.js';
-import { encodeClientFrame } from '../rpc/codec/client/request.js';
+import { encodeCancelFrame, encodeClientFrame } from '../rpc/codec/client/request.js';
 import {
   type ReplyOrError,
   readServerFrame,
@@ -141,6 +141,8 @@ export class Connection implements ServerFrameHandler {
   readonly #batcher: AdaptiveBatcher;
   #queue: PendingRequest[] = [];
   readonly #inFlight = new Map<number, PendingRequest>();
+  /** The IDs of aborted requests that the node has not answered, and that may yet become long. */
+  readonly #aborted = new Set<number>();
   #nextId = 1;
   #flushScheduled = false;
   #blocked = false;
@@ -182,6 +184,13 @@ export class Connection implements ServerFrameHandler {
     pending.connection = this;
     this.#queue.push(pending);
     if (!this.#blocked) this.#schedule();
+  }
+
+  /** Asks the node to stop a request, as soon as that is a long command. Call it before `forget`. */
+  cancel({ id, sent, isLong }: PendingRequest): void {
+    if (!sent) return;
+    if (isLong) this.#writeFrame(encodeCancelFrame(id));
+    else this.#aborted.add(id);
   }
 
   /** Stops tracking a request that has completed or was abandoned. */
@@ -244,7 +253,11 @@ export class Connection implements ServerFrameHandler {
       pending.attempts++;
       this.#inFlight.set(pending.id, pending);
     }
-    if (!this.#call.write(encodeClientFrame(owner.session.id, frame))) this.#blocked = true;
+    this.#writeFrame(encodeClientFrame(owner.session.id, frame));
+  }
+
+  #writeFrame(frame: Buffer): void {
+    if (!this.broken && !this.#call.write(frame)) this.#blocked = true;
   }
 
   #onDrain(): void {
@@ -265,7 +278,7 @@ export class Connection implements ServerFrameHandler {
 
   onResponse(id: number, response: ReplyOrError): void {
     const pending = this.#inFlight.get(id);
-    if (pending === undefined) return;
+    if (pending === undefined) return void this.#aborted.delete(id);
     this.#inFlight.delete(id);
     pending.sent = false;
     this.#owner.onResponse(pending, response);
@@ -274,6 +287,7 @@ export class Connection implements ServerFrameHandler {
   onLongRequest(id: number): void {
     const pending = this.#inFlight.get(id);
     if (pending !== undefined) pending.isLong = true;
+    else if (this.#aborted.delete(id)) this.#writeFrame(encodeCancelFrame(id));
   }
 
   onTopology(topology: Topology): void {

@@ -213,8 +213,9 @@ export class Dispatcher implements ConnectionOwner {
     );
   }
 
-  /** Abandons a request. A write that was already sent may still be applied. */
+  /** Abandons a request, and stops it if it is a long command. A sent write may still be applied. */
   cancel(pending: PendingRequest, cause: unknown): void {
+    pending.connection?.cancel(pending);
     const reason = new RkvError('CANCELLED', 'the call was aborted', { cause });
     this.#complete(pending, pending.finalError(reason));
   }

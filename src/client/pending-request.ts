@@ -46,7 +46,11 @@ export class PendingRequest implements WireRequest {
   timeoutMs = 0;
 
   /** The connection on which the request is queued or was last sent. */
-  connection: { readonly address: string; forget(request: PendingRequest): void } | null = null;
+  connection: {
+    readonly address: string;
+    cancel(request: PendingRequest): void;
+    forget(request: PendingRequest): void;
+  } | null = null;
   /** True while an attempt is in flight. */
   sent = false;
   /** Whether the latest attempt became a long command. */

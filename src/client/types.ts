@@ -83,7 +83,10 @@ export interface ConnectOptions {
 export interface CallOptions {
   /** Timeout in milliseconds, including retries. */
   readonly timeoutMs?: number;
-  /** Aborts the call. A write that was already sent rejects with `OUTCOME_UNKNOWN`. */
+  /**
+   * Aborts the call, and stops it on the node if it is a long command that is not yet committing.
+   * A write that was already sent rejects with `OUTCOME_UNKNOWN`.
+   */
   readonly signal?: AbortSignal;
   /** Database number, 0 to 15. */
   readonly database?: number;

@@ -475,7 +475,9 @@ export class WriteFence {
       const { routed, index } = origins[member]!;
       routed.onAudit?.(payload, wasDenied, index);
     };
-    const grouped = { ...first.routed, work, onLong, onAudit, openSink: undefined };
+    // Any member can become the group's long command, so the first one's client must not stop that.
+    const onLongCommand = undefined;
+    const grouped = { ...first.routed, work, onLong, onLongCommand, onAudit, openSink: undefined };
     first.router.execute(grouped, (response) => {
       if (isFinalForAllMembers(response)) for (const write of writes) this.#finish(write, response);
       else {

@@ -3,6 +3,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { connect } from '../../src/client/connect.js';
 import { canRun } from '../support/dependencies.js';
 import { type LocalCluster, PROJECT, useSandbox } from './support.js';
 
@@ -71,6 +72,22 @@ it.runIf(canRun('tmux', ['-V']))('edits, cancels and fails over in a terminal', 
   await press(['auth hunter2', 'Enter'], '--password-file)\nrkv>');
   await press(['Up'], 'rkv> blpop jobs 0 key ... timeout');
   await press(['C-c', 'select 2', 'Enter'], 'OK\nrkv[2]>');
+  const client = await connect({
+    endpoints: cluster.nodes.map(({ addresses }) => addresses.grpc!),
+  });
+  onTestFinished(() => client.close());
+  const longKeys = async () => (await client.admin.longCommands()).commands.map(({ key }) => key);
+  const endless = "redis.call('set', KEYS[1], 1) while true do end";
+  await tmux('send-keys', ` eval "${endless}" 1 n`, 'Enter');
+  await expect.poll(longKeys).toEqual(['n']);
+  const other = new AbortController();
+  const bystander = client.call('EVAL', [`${endless} --`, 1, 'b'], { signal: other.signal });
+  await expect.poll(longKeys).toEqual(['n', 'b']);
+  await press(['C-c'], 'still takes effect)\nrkv[2]>');
+  await expect.poll(longKeys).toEqual(['b']);
+  other.abort();
+  await expect(bystander).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  await expect.poll(longKeys).toEqual([]);
   await press(['multi', 'Enter'], 'OK\nrkv[2](multi)>');
   await press(['incr n', 'Enter'], 'QUEUED\nrkv[2](multi)>');
 

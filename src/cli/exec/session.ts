@@ -24,7 +24,7 @@ export const SESSION_COMMANDS = {
   discard: [1, ''],
   watch: [-2, 'key ...'],
   unwatch: [1, ''],
-  ping: [1, ''],
+  ping: [-1, '[message]'],
   echo: [2, 'message'],
   quit: [1, ''],
   exit: [1, ''],
@@ -120,7 +120,10 @@ export class Session {
     const args = isHex ? words.map((word) => parseBytesArg(String(word), true, 'value')) : words;
     if (!isSessionCommand(name))
       return { kind: 'data', ...lookUp({ name: typed, database: this.#database, args }) };
-    if (allowsArgc(SESSION_COMMANDS[name][0], 1 + args.length))
+    if (
+      allowsArgc(SESSION_COMMANDS[name][0], 1 + args.length) &&
+      (name !== 'ping' || args.length < 2)
+    )
       return { kind: 'session', name, args };
     throw new RkvError('SYNTAX', `wrong number of arguments for '${name}' command`);
   }
@@ -169,7 +172,7 @@ export class Session {
         return OK;
       case 'ping':
         await this.client.admin.status(options);
-        return 'PONG';
+        return args[0] ?? 'PONG';
       case 'echo':
         return args[0]!;
       case 'quit':

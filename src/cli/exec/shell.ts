@@ -11,8 +11,7 @@ import { isConnectionCommand } from './lookup.js';
 import type { Session, Step } from './session.js';
 
 const CLEAR_TO_END = '\x1b[K';
-const MAY_STILL_RUN =
-  '(canceled, but it may still take effect; "rkv command list" shows it if it is still running)';
+const MAY_HAVE_RUN = '(canceled; if that came too late, the command still takes effect)';
 
 export interface ShellOptions {
   readonly session: Session;
@@ -107,7 +106,7 @@ class Shell {
     } catch (thrown) {
       const { code, message, hint } = errorObject(toRkvError(thrown)).error;
       if (code === 'CANCELLED') printToStderr('(canceled)');
-      else if (code === 'OUTCOME_UNKNOWN' && signal.aborted) printToStderr(MAY_STILL_RUN);
+      else if (code === 'OUTCOME_UNKNOWN' && signal.aborted) printToStderr(MAY_HAVE_RUN);
       else printToStderr(`(error) ${message}${hint === null ? '' : ` (try: ${hint})`}`);
     }
   }

@@ -97,6 +97,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly onAudit?: ((payload: string, wasDenied: boolean, member: number) => void) | undefined;
   /** Called whenever the request becomes or waits for a long command, which suspends `deadline`. */
   onLong?: (() => void) | undefined;
+  /** Called with each long command that runs this very request. `stop` ends it with that reply, if it can. */
+  readonly onLongCommand?: ((command: { stop(reply: ErrorReply): boolean }) => void) | undefined;
   /** Called by each attempt that streams its reply. If absent, the reply must fit in memory. */
   readonly openSink?: (() => ReplySink) | undefined;
   /** Called before the response, for a write or script that used keys. `member` is its index in a group. */

@@ -166,6 +166,7 @@ export class Caller implements Authority {
       deadline,
       onAudit,
       onLong,
+      onLongCommand: routed.onLongCommand,
       requester,
       openSink,
       trace,

@@ -12,6 +12,7 @@ import { errorReply, isErrorReply } from '../../api/reply.js';
 import { type Command, checkRequestSize, type RequestId, requestBytes } from '../../api/request.js';
 import type { Topology } from '../../api/status.js';
 import { isEmpty } from '../../cluster/blocking/waiter.js';
+import type { Routed } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
@@ -50,6 +51,11 @@ const OVERHEAD_BYTES = { request: 512, argument: 100 };
 
 /** Replaces the nil of a blocking command, which a client would take for the end of its timeout. */
 const WOULD_BLOCK = errorReply('WOULD_BLOCK', 'ERR there is no data yet; wait for it with Kv/Wait');
+
+const CANCELED = errorReply(
+  'CANCELLED',
+  'ERR the client canceled the command; nothing was written',
+);
 
 /** A received frame. Its memory stays in use until its last request has finished. */
 interface Frame {
@@ -101,6 +107,8 @@ export class SessionStream {
   #outbox: WireResponse[] = [];
   #outboxBytes = 0;
   #flushScheduled = false;
+  /** By ID, the requests in flight that are long commands or wait for one. The client may cancel them. */
+  readonly #long = new Map<number, AbortController>();
   #inFlight = 0;
   #inFlightBytes = 0;
   #unsentBytes = 0;
@@ -201,7 +209,7 @@ export class SessionStream {
   /** Starts up to `limit` requests of the frame, and returns their number. */
   #runRequests(frame: Frame, limit: number): number {
     const capacity = this.#limits.inFlight - this.#inFlight - this.#outbox.length;
-    const { session, requests } = frame.reader.next(Math.min(capacity, limit));
+    const { session, requests, cancel } = frame.reader.next(Math.min(capacity, limit));
     this.#chargePartial(frame.reader.partialArguments);
     for (const request of requests) {
       if (request.sequence !== 0 && (session === '' || request.ackWatermark > request.sequence)) {
@@ -216,7 +224,14 @@ export class SessionStream {
         scoped: scopeSession(this.#client.sessionOwner, session),
       };
     for (const request of requests) this.#onRequest(frame, this.#session.scoped, request);
-    return requests.length;
+    if (cancel === undefined) return requests.length;
+    this.#long.get(cancel)?.abort();
+    return requests.length + 1;
+  }
+
+  #cancelSignal(id: number): AbortSignal {
+    if (!this.#long.has(id)) this.#long.set(id, new AbortController());
+    return this.#long.get(id)!.signal;
   }
 
   #authorize(request: Request): RkvError | null {
@@ -244,10 +259,18 @@ export class SessionStream {
     let isBlocking = false;
     /** Set once the request has been parsed. */
     let trace: Trace | undefined;
+    let canceled: AbortSignal | undefined;
     const onLong = (): void => {
+      canceled ??= this.#cancelSignal(id);
       if (!this.#closed) this.#write(encodeLongRequest(id));
     };
+    const onLongCommand: Routed['onLongCommand'] = (running) => {
+      canceled ??= this.#cancelSignal(id);
+      if (canceled.aborted) running.stop(CANCELED);
+      else canceled.addEventListener('abort', () => running.stop(CANCELED));
+    };
     const done = (result: ReplyOrError): void => {
+      if (canceled !== undefined) this.#long.delete(id);
       this.#inFlight--;
       this.#inFlightBytes -= bytes;
       this.#observeLatency(arrivedAt, command, trace);
@@ -275,6 +298,7 @@ export class SessionStream {
             read,
             deadline,
             onLong,
+            onLongCommand,
             onAudit,
             requester: this,
             trace,

@@ -1,8 +1,13 @@
 /** Slicing and flow control of large frames. */
 
 import { describe, expect, it } from 'vitest';
+import type { Routed } from '../../../src/cluster/router/types.js';
 import { ApiMetrics } from '../../../src/common/metrics.js';
-import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
+import {
+  encodeCancelFrame,
+  encodeClientFrame,
+  type WireRequest,
+} from '../../../src/rpc/codec/client/request.js';
 import { readServerFrame } from '../../../src/rpc/codec/client/response.js';
 import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { SessionStream } from '../../../src/server/grpc/session-stream.js';
@@ -42,6 +47,7 @@ function open(
   const clock = manualClock();
   const deferred: (() => void)[] = [];
   const seen: number[] = [];
+  const routed: Routed[] = [];
   const answered: number[] = [];
   const held: (() => void)[] = [];
   const errors: string[] = [];
@@ -82,7 +88,9 @@ function open(
     scheduler: new RequestScheduler(loop),
     metrics: Object.assign(new ApiMetrics(), { countError: () => clock.advance(costMs) }),
     router: {
-      execute({ work }, done) {
+      execute(request, done) {
+        const { work } = request;
+        routed.push(request);
         clock.advance(costMs);
         if (work.kind === 'command') seen.push(Number(Buffer.from(work.args[0]!).toString()));
         held.push(() => done(null));
@@ -120,6 +128,7 @@ function open(
     clock,
     unread,
     seen,
+    routed,
     answered,
     broken: errors,
     state,
@@ -128,6 +137,29 @@ function open(
     settle: runUntilIdle,
   };
 }
+
+it('cancels only the named long request, also one that gets its worker later', () => {
+  const [own, other] = [open(), open()];
+  const stopped: string[] = [];
+  const run = (request: Routed, name: string): void =>
+    request.onLongCommand!({ stop: ({ code }) => stopped.push(`${name} ${code}`) > 0 });
+  for (const { stream, routed } of [own, other]) {
+    stream.onFrame(buildFrame(3), ignore);
+    for (const request of routed) request.onLong!();
+  }
+  run(own.routed[0]!, 'running');
+  run(own.routed[1]!, 'neighbor');
+  run(other.routed[0]!, 'other client');
+  for (const id of [1, 3, 99]) own.stream.onFrame(encodeCancelFrame(id), ignore);
+  run(own.routed[2]!, 'waiting');
+  expect(stopped).toEqual(['running CANCELLED', 'waiting CANCELLED']);
+
+  own.settle();
+  own.stream.onFrame(encodeCancelFrame(2), ignore);
+  own.stream.onFrame(buildFrame(1), ignore);
+  run(own.routed[3]!, 'same ID again');
+  expect({ stops: stopped.length, errors: own.broken }).toEqual({ stops: 2, errors: [] });
+});
 
 describe('small frames on a busy node', () => {
   it('are read ahead up to a limit, and run in one turn of the scheduler', () => {

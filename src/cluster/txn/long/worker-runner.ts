@@ -94,6 +94,7 @@ export class WorkerRunner {
     const companions = companionsIn(work);
     this.#work = companions.length > 0 ? groupRequest([this.#member, ...companions]) : this.#member;
     this.#command = deps.longCommands.create(this.#member, user, authority);
+    txn.request.onLongCommand?.(this.#command);
     this.#random = createPrng(txn.seed);
   }
 

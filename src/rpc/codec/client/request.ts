@@ -33,6 +33,8 @@ export interface FrameSlice {
   readonly session: string;
   /** The arguments are views of the frame. */
   readonly requests: readonly WireRequest[];
+  /** The ID of a long request that the client cancels. */
+  readonly cancel?: number;
 }
 
 /**
@@ -73,6 +75,9 @@ export function encodeClientFrame(session: string, requests: readonly WireReques
   return encode(rkv.v1.ClientFrame, frame, bytes);
 }
 
+export const encodeCancelFrame = (id: number): Buffer =>
+  encode(rkv.v1.ClientFrame, { cancel: id }, REQUEST_FRAMING_BYTES);
+
 function toReadMode(number: number, maxStalenessMs: number): ReadMode {
   const kind = READ_MODES[number];
   if (kind === undefined) throw new WireError('unknown read mode');
@@ -88,6 +93,7 @@ function withBuckets(command: Command, first: number, end: number): Command {
 /** Field tags of `ClientFrame` and `Request`. */
 const SESSION = bytesTag(1);
 const REQUEST = bytesTag(2);
+const CANCEL = varintTag(3);
 const ID = varintTag(1);
 const COMMAND = bytesTag(2);
 const DATABASE = varintTag(3);
@@ -194,6 +200,7 @@ export class ClientFrameReader {
       if (request === null) {
         if (reader.pos === reader.len || reader.pos >= end) break;
         const tag = reader.tag();
+        if (tag === CANCEL) return { session: this.#session, requests, cancel: reader.uint64() };
         if (tag === REQUEST) {
           this.#requestEnd = reader.enter();
           this.#request = new RequestFields();
