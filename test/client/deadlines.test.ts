@@ -105,6 +105,36 @@ it('waits for a long command without retrying it', async () => {
   expect(node.requests.filter(({ work }) => work.isWrite)).toHaveLength(1);
 });
 
+it.each(['before', 'after'])(
+  'stops a long command that is aborted %s its notice, and never resends it',
+  async (when) => {
+    const node = await fakeNode();
+    const client = await connect({ endpoints: [node.address] });
+    cleanups.push(() => client.close());
+    const held: ((response: RoutedResponse) => void)[] = [];
+    node.setHandler(({ work }, respond) =>
+      work.isWrite ? void held.push(respond) : respond(null),
+    );
+    const control = new AbortController();
+    const outcome = client.incr('n', 1n, { signal: control.signal }).catch((error) => error.code);
+    await until(() => held.length === 1);
+    if (when === 'before') control.abort();
+    const [request] = node.requests;
+    const stops: string[] = [];
+    request!.onLong!();
+    request!.onLongCommand!({ stop: ({ code }) => stops.push(code) > 0 });
+    // Its reply arrives after the notice.
+    await client.get('k');
+    control.abort();
+    expect(await outcome).toBe('OUTCOME_UNKNOWN');
+    await until(() => stops.length > 0);
+    held[0]!(new RkvError('NO_LEADER', 'this would be retried'));
+    await client.get('k');
+    await client.get('k');
+    expect({ stops, writes: held.length }).toEqual({ stops: ['CANCELLED'], writes: 1 });
+  },
+);
+
 it('applies an explicit timeout to a long command', async () => {
   const { outcome } = await startLongCommand({ timeoutMs: TIMEOUT_MS });
   expect(await outcome).toBe('OUTCOME_UNKNOWN');
