@@ -14,7 +14,6 @@ import { CLEAR_LINE, drawStatusLine } from '../src/cli/output.js';
 import { usageJson, usageTables } from '../src/cli/usage-view.js';
 import type { Client } from '../src/client/client.js';
 import { toByteKey } from '../src/common/bytes.js';
-import { RkvError } from '../src/common/errors.js';
 
 const ALL_DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) => database);
 
@@ -82,14 +81,6 @@ export default class Usage extends DataCommand<typeof Usage> {
     prefix: string,
   ): Promise<UsagePage> {
     const { name, args, decode } = usageCall(cursor, prefix, this.flags.separators);
-    try {
-      return decode(unwrapReply<never>(await client.execute({ name, database, args })));
-    } catch (error) {
-      if (!(error instanceof RkvError && error.code === 'NOT_ALLOWED' && prefix === ''))
-        throw error;
-      throw new RkvError(error.code, error.message, {
-        hint: 'rkv usage PREFIX, with a prefix that this user may read',
-      });
-    }
+    return decode(unwrapReply<never>(await client.execute({ name, database, args })));
   }
 }

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { bulk, mapReply } from '../../src/api/reply.js';
 import { complete, helpFor, hintFor } from '../../src/cli/exec/completion.js';
 import { isWorthSaving } from '../../src/cli/exec/history.js';
-import { isConnectionCommand } from '../../src/cli/exec/lookup.js';
+import { isConnectionCommand, lookUp } from '../../src/cli/exec/lookup.js';
 import { resultViews } from '../../src/cli/exec/result-views.js';
 import { Script } from '../../src/cli/exec/script.js';
 import { Session } from '../../src/cli/exec/session.js';
@@ -66,6 +66,15 @@ it('batches commands, and continues after the error of one', async () => {
     requests: ['set,lpush,incr', 'get'],
     stop: undefined,
   });
+});
+
+it.each([
+  ['GET\u00a0a', 'non-breaking spaces'],
+  ['SET a 1', 'not the whole command'],
+])('explains why %j is no command', (name, cause) => {
+  expect(() => lookUp({ name, database: 0, args: [] })).toThrow(
+    expect.objectContaining({ details: { hint: expect.stringContaining(cause) } }),
+  );
 });
 
 it('gives the same results however the input is divided', async () => {

@@ -25,6 +25,10 @@ it('runs a file in order, with one result for each command', async () => {
   expect(stderr).toMatch(/^rkv: line 1501: .*wrong kind/);
 });
 
+it('answers PING with its message', async () => {
+  expect((await script('PING\nPING hi\nPING a b\n')).stdout).toBe('PONG\nhi\n\n');
+});
+
 it('discards a transaction whose watched key has changed', async () => {
   const { stdout } = await script('WATCH w\nSET w 1\nMULTI\nSET w 2\nEXEC\nGET w', '--json');
   expect(

@@ -39,6 +39,12 @@ export const isConnectionCommand = (name: string): boolean => alternatives.has(n
 export const typedName = ({ name }: Pick<CommandSpec, 'name'>): string =>
   name.replace('|', ' ').toUpperCase();
 
+/** Commands that were copied from a web page can have non-breaking spaces, which look like any other. */
+function spacingHint(name: string): string | null {
+  if (name.includes('\u00a0')) return 'replace the non-breaking spaces with ordinary ones';
+  return name.includes(' ') ? 'quote each argument on its own, and not the whole command' : null;
+}
+
 function unknownCommand(name: string): RkvError {
   const typed = name.toUpperCase();
   const alternative = alternatives.get(name.toLowerCase());
@@ -48,7 +54,7 @@ function unknownCommand(name: string): RkvError {
   const subcommands = names.filter((known) => known.startsWith(`${typed} `));
   const unsupported = subcommands.length > 0 ? null : unsupportedCommandText(name);
   if (unsupported !== null) return new RkvError('UNKNOWN_COMMAND', unsupported);
-  const hint = subcommands.join(', ') || nearestName(typed, names);
+  const hint = subcommands.join(', ') || spacingHint(name) || nearestName(typed, names);
   return new RkvError('UNKNOWN_COMMAND', `unknown data command '${name}'`, hint ? { hint } : {});
 }
 
