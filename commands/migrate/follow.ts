@@ -41,7 +41,7 @@ export default class MigrateFollow extends ImportCommand<typeof MigrateFollow> {
   async run(): Promise<void> {
     const source = await this.redisOptions(this.flags.from);
     exitOnSignal(
-      'rkv stays read-only; run this command again to resume, or rkv migrate abort with the same --from',
+      'rkv stays read-only until the cutover; run this command again to resume, or rkv migrate abort with the same --from',
     );
     const { Follower } = await import('../../src/tools/migrate/follow.js');
     const progress = new FollowProgress(this.structured);
