@@ -111,19 +111,20 @@ describe('retries', () => {
     expect(b.requests.length).toBe(20);
   });
 
-  it.each(['PUBLISH', 'SPUBLISH', 'FT.CURSOR'])(
-    'does not resend a %s whose reply is lost',
-    async (name) => {
-      const [a, b] = [await fakeNode(), await fakeNode()];
-      const client = await connectTo([a, b]);
-      a.setHandler(() => undefined);
-      const published = client.call(name, ['channel', 'message']).catch((error) => error);
-      await until(() => a.requests.length === 1);
-      await a.server.close(0);
-      expect(await published).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
-      expect(b.requests).toEqual([]);
-    },
-  );
+  it.each([
+    ['PUBLISH', ['channel', 'message']],
+    ['SPUBLISH', ['channel', 'message']],
+    ['FT.CURSOR', ['READ', 'index', 1]],
+  ])('does not resend a %s whose reply is lost', async (name, args) => {
+    const [a, b] = [await fakeNode(), await fakeNode()];
+    const client = await connectTo([a, b]);
+    a.setHandler(() => undefined);
+    const published = client.call(name, args).catch((error) => error);
+    await until(() => a.requests.length === 1);
+    await a.server.close(0);
+    expect(await published).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+    expect(b.requests).toEqual([]);
+  });
 
   it('keeps the outcome unknown when a retry of a lost attempt is rejected', async () => {
     const store = new FakeStore();
