@@ -27,7 +27,7 @@ import type { CatalogCache } from './catalog-cache.js';
 const POLL_MS = 1000;
 const SWITCH_TIMEOUT_MS = 3000;
 /** How long FT.ALTER waits for the switch, and how often it checks. */
-const CLIENT_WAIT_MS = 1000;
+const CLIENT_WAIT_MS = 2000;
 const CLIENT_POLL_MS = 20;
 
 /** The shards of which a node has a complete copy, or null while it is filling any. */

@@ -1,7 +1,7 @@
 /** Splits text into words, and stems them. The results are stored, so they must never change. */
 
 import { stem } from 'porter2';
-import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
+import type { ByteKey } from '../../../common/bytes.js';
 import type { Schema } from '../types.js';
 import { ITEM_UNITS } from '../work.js';
 import { classOf, IN_WORD, normalize, PUNCTUATION, SPACE, SYMBOL } from './unicode.js';
@@ -150,22 +150,9 @@ export function splitWords(text: ByteKey): Word[] {
 /** As in Redis, a document's shorter words are indexed only as they are. */
 export const MIN_STEMMED_BYTES = 4;
 export const MAX_STEMMED_BYTES = 64;
-const MAX_CACHED_STEMS = 16 * 1024;
-/** The cost of a stem that is not cached. */
+/** The cost of finding a stem. */
 export const STEM_UNITS = 4 * ITEM_UNITS;
 
-const stems = new Map<ByteKey, ByteKey>();
-
 /** Returns the English (Porter2) stem of a normalized word. Both begin with the same byte. */
-export function stemOf(word: ByteKey): ByteKey {
-  if (word.length > MAX_STEMMED_BYTES || word.startsWith("'")) return word;
-  let result = stems.get(word);
-  if (result === undefined) {
-    if (stems.size === MAX_CACHED_STEMS) stems.clear();
-    // A slice of a string would keep the whole query in memory.
-    const copy = toByteKey(fromByteKey(word));
-    result = stem(copy);
-    stems.set(copy, result);
-  }
-  return result;
-}
+export const stemOf = (word: ByteKey): ByteKey =>
+  word.length > MAX_STEMMED_BYTES || word.startsWith("'") ? word : stem(word);
