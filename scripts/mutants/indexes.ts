@@ -335,8 +335,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/search/drop-index.ts',
-        find: 'deletesDocuments && index?.id === found',
-        replace: 'deletesDocuments && index !== undefined',
+        find: 'deletesDocuments && entry?.originId === found',
+        replace: 'deletesDocuments && entry !== undefined',
       },
     ],
     caughtBy: scenario('DD is retried'),
@@ -351,5 +351,19 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: scenario('that the scrubber finds'),
+  },
+  {
+    name: 'index: a query on a field that FT.ALTER has added goes to the serving definition',
+    edits: [
+      { file: 'src/kv/search/language/fields.ts', find: 'throw NEEDS_ADDED_FIELD;', replace: ';' },
+    ],
+    caughtBy: [
+      { file: 'test/cluster/search/search-router.test.ts', test: 'to the new definition' },
+    ],
+  },
+  {
+    name: 'index: FT.ALTER changes an index that has replaced the authorized one',
+    edits: [{ file: 'src/kv/search/catalog.ts', find: 'throw NOT_AUTHORIZED;', replace: ';' }],
+    caughtBy: [{ file: 'test/cluster/search/search-router.test.ts', test: 'the authorized one' }],
   },
 ];

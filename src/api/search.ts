@@ -10,8 +10,6 @@ export const MAX_CATALOG_BYTES = 128 * KIB;
 
 /** A document whose values for the fields of one index exceed this is counted as a failure instead. */
 export const MAX_INDEXED_BYTES = 16 * MIB;
-/** A term is part of a store key. The analyzer shortens longer ones. */
-export const MAX_TERM_BYTES = 256;
 
 /** The largest `offset + count` of LIMIT. */
 export const MAX_SEARCH_RESULTS = 1_000_000;

@@ -23,7 +23,7 @@ import { JsonScanner, type ScannedPath, type Span, unquoteInSteps } from './json
 export type FieldValue = ByteKey | ExactNumber | number | Uint8Array;
 
 /** Each field's values by ordinal, or undefined where the document lacks the field. */
-export type FieldValues = readonly (readonly FieldValue[] | undefined)[];
+type FieldValues = readonly (readonly FieldValue[] | undefined)[];
 
 /** Ends the analysis of a document. It is no `Error`, whose stack trace would cost more than the analysis. */
 export class Unindexable {

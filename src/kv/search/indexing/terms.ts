@@ -16,7 +16,7 @@ export const TERM_KINDS = { word: 0, stem: 1, tag: 2, present: 3 } as const;
 export const TERM_HEADER_BYTES = 2;
 
 /** The terms with `from <= term < to`, compared as byte strings. */
-export type TermRange = readonly [from: ByteKey, to: ByteKey];
+type TermRange = readonly [from: ByteKey, to: ByteKey];
 
 export const wordTerm = ({ ordinal }: Field, word: ByteKey): ByteKey =>
   String.fromCharCode(ordinal, TERM_KINDS.word) + word;

@@ -60,7 +60,7 @@ const IS_ASCII_IN_WORD = new Uint8Array(256).map((_, byte) =>
 const isRegionalIndicator = (code: number): boolean => code >= 0x1f1e6 && code <= 0x1f1ff;
 
 /** The widest separator before a word. Only a symbol can touch its neighbor. */
-export type Gap = 'none' | 'punctuation' | 'space';
+type Gap = 'none' | 'punctuation' | 'space';
 
 export interface WordSink {
   /** Adds the bytes with `start <= offset < end` to the current word. */
@@ -124,7 +124,7 @@ export class WordSplitter {
   }
 }
 
-export interface Word {
+interface Word {
   readonly text: ByteKey;
   readonly gap: Gap;
 }
