@@ -358,12 +358,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
       { file: 'src/kv/search/language/fields.ts', find: 'throw NEEDS_ADDED_FIELD;', replace: ';' },
     ],
     caughtBy: [
-      { file: 'test/cluster/search/search-router.test.ts', test: 'to the new definition' },
+      { file: 'test/sim/scenarios/search-catalog.test.ts', test: 'the old schema serves' },
     ],
-  },
-  {
-    name: 'index: FT.ALTER changes an index that has replaced the authorized one',
-    edits: [{ file: 'src/kv/search/catalog.ts', find: 'throw NOT_AUTHORIZED;', replace: ';' }],
-    caughtBy: [{ file: 'test/cluster/search/search-router.test.ts', test: 'the authorized one' }],
   },
 ];

@@ -119,6 +119,8 @@ it('alters an index through an alias, and filters the keys of another', async ()
   await first.all('HSET order:0 total 99', 'HSET order:30 total 0', 'HDEL order:31 total');
   expect(await count('*')).toEqual([9]);
   expect(await first.all('FT.DROPINDEX live DD', 'DBSIZE')).toEqual(['+OK', 31]);
+  await first.all('FT.ALIASADD live orders', 'FT.ALIASDEL live');
+  expect(await count('*')).toBe('-live: no such index');
 });
 
 it('takes the default dialect from a cluster setting', async () => {
@@ -126,6 +128,7 @@ it('takes the default dialect from a cluster setting', async () => {
   const query = 'FT.SEARCH orders @total>=$min PARAMS 2 min 30 LIMIT 0 0';
   expect(await first.run('CONFIG SET search-default-dialect 2')).toBe('+OK');
   expect(await second.all(query, 'FT.CONFIG GET *')).toEqual([[10], [['+DEFAULT_DIALECT', '2']]]);
+  expect(await first.run('FT.CONFIG HELP')).toContain('+SET <option> <value>');
   expect(await first.run('FT.CONFIG SET DEFAULT_DIALECT 3')).toMatch(/between 1 and 2/);
   expect(await first.run('FT.CONFIG SET DEFAULT_DIALECT 1')).toBe('+OK');
   expect(await second.run(query)).toMatch(/need DIALECT 2/);

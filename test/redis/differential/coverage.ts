@@ -46,6 +46,13 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   ...testedIn('test/kv/commands/json.test.ts', commandsOf('json')),
   ...testedIn('test/redis/commands/json.test.ts', ['json.debug|help']),
   ...testedIn('test/integration/search-commands.test.ts', commandsOf('search')),
+  ...testedIn('test/integration/search-commands.test.ts', [
+    'ft.config|get',
+    'ft.config|set',
+    'ft.config|help',
+  ]),
+  'rkv.editindex': ['test/cluster/search/search-router.test.ts', 'replaces the authorized one'],
+  'rkv.finishalter': ['test/kv/commands/search.test.ts', 'rkv.finishalter'],
   'rkv.indexes': ['test/kv/commands/search.test.ts', 'rkv.indexes'],
   'rkv.dropindex': ['test/kv/commands/search.test.ts', 'rkv.dropindex'],
   'rkv.setindex': ['test/kv/commands/search.test.ts', 'rkv.setindex'],
