@@ -114,8 +114,8 @@ export const COMPANION_MUTANTS: readonly Mutant[] = [
     'the net deletion is dropped',
     [
       'src/kv/handler/execute.ts',
-      'run.results.map(toRecorded) }, writes };',
-      "run.results.map(toRecorded) }, writes: [txn.mutations.filter(({ kind }) => kind !== 'delete')] };",
+      'writes, keySetChanges: txn.keySetChanges };',
+      "writes: [txn.mutations.filter(({ kind }) => kind !== 'delete')] };",
     ],
     scenario('deletes an earlier one'),
     scenario('fails a WATCH of a temporary key'),
