@@ -94,8 +94,8 @@ export const QUERIES = {
 
 const totalsByCount = new Map<number, Map<Query, number>>();
 
-/** The total by a full scan, which every system must return. */
-function expectedTotal(query: Query, count: number): number | undefined {
+/** The total by a full scan. */
+function expectedTotal(query: Query, count: number): number {
   let totals = totalsByCount.get(count);
   if (totals === undefined) {
     totals = new Map(Object.values(QUERIES).map((each) => [each, 0]));
@@ -105,7 +105,7 @@ function expectedTotal(query: Query, count: number): number | undefined {
       for (const [each, total] of totals) totals.set(each, total + each.weigh(document));
     }
   }
-  return totals.get(query);
+  return totals.get(query)!;
 }
 
 /** Repeats a command for `durationMs` as a warm-up, and as long again. Returns the median and the first time. */
@@ -132,17 +132,25 @@ export async function timeCommand(
   return { ms: median(await repeat()), 'first ms': firstMs! };
 }
 
-/** Times each query whose workload `cases` selects, with one client that waits for each reply. */
+/**
+ * Times each query whose workload `cases` selects, with one client that waits for each reply.
+ *
+ * @param tolerance - The share by which a total may differ from that of a full scan.
+ */
 export async function* timeQueries(
   connection: RespClient,
   { count, cases, durationMs }: { count: number; cases: RegExp; durationMs: number },
   phase: string,
+  tolerance = 0,
 ): AsyncGenerator<Sample> {
   for (const [name, query] of Object.entries<Query>(QUERIES)) {
     const workload = `${phase}: ${name}`;
     if (!cases.test(workload)) continue;
     const total = expectedTotal(query, count);
-    const check = (reply: unknown[]) => assert.equal(query.totalOf(reply), total, workload);
+    const check = (reply: unknown[]): void => {
+      const found = Number(query.totalOf(reply));
+      assert(Math.abs(found - total) <= tolerance * total, `${workload}: ${found}, not ${total}`);
+    };
     yield { workload, metrics: await timeCommand(connection, query.command, durationMs, check) };
   }
 }

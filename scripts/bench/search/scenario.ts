@@ -25,6 +25,8 @@ import {
 
 /** Where Debian's `redis-redisearch` installs it. */
 const REDISEARCH_MODULE = '/usr/lib/redis/modules/redisearch.so';
+/** It counts 44,626 matches of a word that 44,624 documents have. */
+const REDISEARCH_TOLERANCE = 0.001;
 const TIMEOUT_MS = 120_000;
 const LOADERS = 4;
 /** The last update restores each document, so that the totals are those of a fresh index. */
@@ -153,7 +155,7 @@ async function* onRediSearch(context: BenchContext): AsyncGenerator<Sample> {
   for (const phase of ['fresh', '8 shards', 'updated']) {
     if (phase !== 'fresh' && !isSelected(context, phase)) continue;
     yield { workload: `${phase}: load`, metrics };
-    yield* timeQueries(pool[0]!, settings, phase);
+    yield* timeQueries(pool[0]!, settings, phase, REDISEARCH_TOLERANCE);
   }
 }
 
