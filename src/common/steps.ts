@@ -34,7 +34,7 @@ export const SLICE_MS = {
   backfill: 1,
   /** All searches of a node that have only just started. */
   cheapSearches: 4,
-  /** The longer searches, at each of the other three levels of the `SearchScheduler`. */
+  /** The longer searches, at each of the other four levels of the `SearchScheduler`. */
   search: 2,
   /** Verifying and encoding the records of one outgoing snapshot. */
   snapshot: 5,

@@ -44,7 +44,7 @@ interface Server {
 const settingsOf = ({ keys, quick, cases }: BenchContext) => ({
   count: keys ?? (quick ? 2000 : 100_000),
   cases,
-  durationMs: quick ? 0 : 500,
+  durationMs: quick ? 0 : 1000,
 });
 
 const isSelected = ({ cases }: BenchContext, phase: string): boolean =>

@@ -16,10 +16,11 @@ import { HALF_CLOSE_GRACE_MS } from './cancellation.js';
  * Each user has its own queues for each index. So searches that wait for a backfill delay only those
  * that would wait too, and one user's searches delay no other's.
  * A search that can fetch many documents from every shard queues apart from the ordinary ones.
- * The shards limit the work itself.
+ * The shards limit the work itself. Only they can tell cheap searches from broad ones, so ordinary
+ * searches should rarely wait here.
  */
 const QUEUES = {
-  small: { permits: 256, maxWaiters: 4096 },
+  small: { permits: 2048, maxWaiters: 2048 },
   large: { permits: 8, maxWaiters: 1024 },
 };
 const REVIEW_INTERVAL_MS = 50;

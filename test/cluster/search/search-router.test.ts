@@ -181,8 +181,8 @@ describe('a search', () => {
     const { run, start, state } = setup();
     await run(SEARCH);
     state.shard = () => new Promise(() => undefined);
-    for (let i = 0; i < 256; i++) void start(SEARCH);
-    expect(await run(SEARCH)).toMatch(/^OVERLOADED/);
+    for (let i = 0; i < 8; i++) void start(`${SEARCH} LIMIT 0 5000`);
+    expect(await run(`${SEARCH} LIMIT 0 5000`)).toMatch(/^OVERLOADED/);
   });
 
   it("does not queue behind another user's", async () => {
@@ -190,8 +190,8 @@ describe('a search', () => {
     await run(SEARCH);
     state.shard = ({ user }) =>
       user === 'mallory' ? new Promise(() => undefined) : found('order:0');
-    for (let i = 0; i < 300; i++) void start(SEARCH, { user: 'mallory' });
-    expect(await run(SEARCH, { user: 'alice' })).toContain('order:0');
+    for (let i = 0; i < 20; i++) void start(`${SEARCH} LIMIT 0 5000`, { user: 'mallory' });
+    expect(await run(`${SEARCH} LIMIT 0 5000`, { user: 'alice' })).toContain('order:0');
   });
 
   it("may raise the node's timeout with TIMEOUT, but not its client's deadline", async () => {
@@ -302,7 +302,7 @@ describe('a search', () => {
     for (let i = 0; i < 300; i++)
       for (const line of [`${SEARCH} LIMIT 0 5000`, 'FT.SEARCH other *']) void start(line);
     await new Promise(setImmediate);
-    expect(state.sent).toHaveLength(2 * (8 + 256));
+    expect(state.sent).toHaveLength(2 * (8 + 300));
     state.shard = shard;
     expect(await run(SEARCH)).toEqual(BOTH);
   });

@@ -13,6 +13,8 @@
  * 4. Only the first queries of a lane are **open**, and may hold views and memory. A query that sinks
  *    into a longer lane drops its work, and starts over when it has moved up.
  * 5. A lane measures how fast it moves, and refuses a query that would not be through it in time.
+ * 6. Clients retry. If each retry had to sink again, a thousand of them would fill the first level, where
+ *    the cheap queries are. So refusals are delayed, and a retry starts at the level that has refused it.
  *
  * A query has one **part** for each shard that it reads on this node. They wait and sink together.
  *
@@ -29,7 +31,7 @@ import type { MemoryBudget } from '../../../memory/budget.js';
 import { SearchBudget, type Turns } from './search-budget.js';
 
 /** A query leaves each level once it has run for this long in total. */
-const LEVEL_ENDS_MS = [1.5, 12, 100, Infinity];
+const LEVEL_ENDS_MS = [1.5, 4, 12, 100, Infinity];
 /** Each part has this much time for free, so that a cheap query stays cheap on many shards. */
 const FREE_MS_PER_PART = 0.2;
 /** A longer step has probably met a garbage collection, which must not make a cheap query sink. */
@@ -41,10 +43,11 @@ const MAX_QUERIES_PER_LANE = 1024;
 /** A lane's pace is the moving average of about this many departures. */
 const PACE_SAMPLES = 8;
 const REVIEW_INTERVAL_MS = 50;
-/** A refused query has used some time already, so clients that retry at once would crowd out the others. */
-const REFUSAL_DELAY_MS = 250;
-/** A cancellation can overtake a part that waits for its read index. */
-const REMEMBERED_CANCELLATIONS = 1024;
+const REFUSAL_DELAY_MS = { min: 100, perPending: 2 };
+/** A query may have been slow only by chance, so its level is soon forgotten. */
+const REFUSED_LEVEL_MS = 3000;
+/** How many canceled and refused queries are remembered. */
+const MAX_REMEMBERED = 4096;
 
 const TIMED_OUT = new RkvError(
   'TIMEOUT',
@@ -65,6 +68,8 @@ export interface SearchTicket {
   readonly queryId?: string | undefined;
   /** The queries of one group share a lane at each level. */
   readonly group: string;
+  /** The same for a query and its retries. */
+  readonly fingerprint?: string | undefined;
   readonly deadline: MonoMs;
 }
 
@@ -103,6 +108,7 @@ interface Level {
 
 interface Query {
   readonly group: string;
+  readonly fingerprint: string | undefined;
   deadline: number;
   timeoutError: RkvError;
   /** Once it is set, the query is in no lane, and its parts unwind. */
@@ -133,7 +139,13 @@ export class SearchScheduler {
   /** All queries that are in a lane. */
   readonly #queries: WaitQueue<Query>;
   readonly #byId = new Map<string, Query>();
-  readonly #canceledIds = new LRUCache<string, true>({ max: REMEMBERED_CANCELLATIONS });
+  /** A cancellation can overtake a part that waits for its read index. */
+  readonly #canceledIds = new LRUCache<string, true>({ max: MAX_REMEMBERED });
+  /** By fingerprint. */
+  readonly #refusals = new LRUCache<string, { levelIndex: number; endsAt: number }>({
+    max: MAX_REMEMBERED,
+  });
+  #pendingRefusals = 0;
   #openCount = 0;
   #isIterationEndScheduled = false;
 
@@ -150,7 +162,7 @@ export class SearchScheduler {
    * @throws {RkvError} `OVERLOADED` if too many queries are ahead, `TIMEOUT` or `CANCELLED`.
    */
   async run<T>(ticket: SearchTicket, search: (budget: SearchBudget) => Promise<T>): Promise<T> {
-    const { queryId, deadline } = ticket;
+    const { queryId } = ticket;
     if (queryId !== undefined && this.#canceledIds.has(queryId)) throw QUERY_CANCELED;
     const query = (queryId !== undefined && this.#byId.get(queryId)) || this.#newQuery(ticket);
     query.parts++;
@@ -158,8 +170,7 @@ export class SearchScheduler {
     try {
       return await this.#runPart(query, search);
     } catch (error) {
-      const halfOfRestMs = Math.max(0, deadline - this.#clock.monotonic()) / 2;
-      if (error === TOO_MANY) await sleep(this.#clock, Math.min(REFUSAL_DELAY_MS, halfOfRestMs));
+      if (error === TOO_MANY) await this.#delayRefusal(query);
       throw error;
     } finally {
       if (--query.parts === 0) {
@@ -178,9 +189,21 @@ export class SearchScheduler {
     if (query !== undefined) this.#fail(query, QUERY_CANCELED);
   }
 
-  #newQuery({ queryId, group, deadline }: SearchTicket): Query {
+  async #delayRefusal({ fingerprint, levelIndex, usedMs, deadline, parts }: Query): Promise<void> {
+    const now = this.#clock.monotonic();
+    // A query that has not run says nothing new about its cost.
+    if (fingerprint !== undefined && usedMs > 0)
+      this.#refusals.set(fingerprint, { levelIndex, endsAt: now + REFUSED_LEVEL_MS });
+    const { min, perPending } = REFUSAL_DELAY_MS;
+    const delayMs = min + (perPending * this.#pendingRefusals++) / parts;
+    await sleep(this.#clock, Math.min(delayMs, Math.max(0, deadline - now) / 2));
+    this.#pendingRefusals--;
+  }
+
+  #newQuery({ queryId, group, fingerprint, deadline }: SearchTicket): Query {
     const query: Query = {
       group,
+      fingerprint,
       deadline,
       timeoutError: TIMED_OUT,
       error: null,
@@ -206,6 +229,7 @@ export class SearchScheduler {
     };
     for (;;) {
       while (query.error === null && !query.isOpen) await waitFor(query);
+      if (this.#skipLevels(query)) continue;
       const budget = new SearchBudget(this.#clock, this.#memory, turns);
       try {
         if (!this.#mayRun(query)) await budget.checkpoint();
@@ -216,6 +240,15 @@ export class SearchScheduler {
         budget.releaseMemory();
       }
     }
+  }
+
+  /** Moves a query to the level that has just refused an equal one. Returns whether it has. */
+  #skipLevels(query: Query): boolean {
+    if (query.fingerprint === undefined || query.error !== null) return false;
+    const { levelIndex = 0, endsAt = 0 } = this.#refusals.get(query.fingerprint) ?? {};
+    if (levelIndex <= query.levelIndex || endsAt <= this.#clock.monotonic()) return false;
+    this.#sink(query, levelIndex);
+    return true;
   }
 
   #levelOf({ levelIndex }: Query): Level {
@@ -241,9 +274,13 @@ export class SearchScheduler {
     level.spentMs += ms;
     this.#scheduleIterationEnd();
     query.usedMs += Math.min(ms, MAX_COUNTED_STEP_MS);
-    if (query.usedMs < level.endMs || query.error !== null) return;
+    if (query.usedMs >= level.endMs && query.error === null)
+      this.#sink(query, query.levelIndex + 1);
+  }
+
+  #sink(query: Query, levelIndex: number): void {
     this.#leaveLane(query);
-    query.levelIndex++;
+    query.levelIndex = levelIndex;
     this.#enterLane(query);
     // The other parts must close their views.
     if (!query.isOpen) wake(query);

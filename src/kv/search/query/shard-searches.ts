@@ -5,6 +5,7 @@
  * @see docs/internals/indexes.md
  */
 
+import { crc32 } from '../../../common/checksum.js';
 import { type Clock, pollUntil } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
 import type { MonoMs } from '../../../common/time.js';
@@ -109,7 +110,10 @@ export class ShardSearches {
         : Math.min(restMs, search?.timeoutMs ?? Infinity);
       // FT.INFO does not queue behind its user's queries. No user name has a space.
       const group = isInfo ? `${user} info` : user;
-      const ticket = { queryId, group, deadline: (now + allowedMs) as MonoMs };
+      const checksum =
+        'args' in operation && operation.args.reduce((crc, arg) => crc32(arg, crc), 0);
+      const fingerprint = `${group} ${operation.kind} ${index.id} ${checksum}`;
+      const ticket = { queryId, group, fingerprint, deadline: (now + allowedMs) as MonoMs };
       if (!this.#indexes.definitions.has(index.id)) this.#indexes.onUnknownIndex?.();
       const isReady = () => this.#indexes.isReady(state, index.id, buckets);
       if (!isReady()) await this.#indexes.waitUntil(isReady, READY_WAIT_MS);

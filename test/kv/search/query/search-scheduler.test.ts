@@ -12,7 +12,7 @@ import { manualClock } from '../../../support/manual-clock.js';
 
 const TICKET = { group: '', deadline: Infinity as MonoMs };
 const STEP_MS = 0.5;
-const ITERATION_MS = SLICE_MS.cheapSearches + 3 * SLICE_MS.search;
+const ITERATION_MS = SLICE_MS.cheapSearches + 4 * SLICE_MS.search;
 
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 const times = <T>(length: number, create: (i: number) => T): T[] =>
@@ -68,7 +68,7 @@ describe('the queries of a node', () => {
       await nextIteration();
       expect(clock.monotonic() - before).toBeLessThanOrEqual(ITERATION_MS);
     }
-    expect(views.most).toBeLessThanOrEqual(3 * 32);
+    expect(views.most).toBeLessThanOrEqual(4 * 32);
   });
 
   it.each([1, 8])('finish in turn, each with %i parts', async (parts) => {
@@ -135,6 +135,21 @@ describe('the queries of a node', () => {
     };
     await finish(times(64, client));
     expect(answers).toBeGreaterThan(0.4 * (10_000 / 60));
+  });
+
+  it('let cheap ones pass a thousand clients that retry at once', async () => {
+    const { clock, search, finish, until } = setup();
+    const client = async (fingerprint: string): Promise<void> => {
+      while (clock.monotonic() < 12_000)
+        await search(8, { fingerprint, deadline: (clock.monotonic() + 5000) as MonoMs });
+    };
+    const bystander = async (): Promise<void> => {
+      for (let ms = 5000; ms < 12_000; ms += 500) {
+        await until(ms);
+        expect((await search(1, { fingerprint: 'cheap' })).ms).toBeLessThan(100);
+      }
+    };
+    await finish([...times(1000, (i) => client(`query ${i % 10}`)), bystander()]);
   });
 
   it('leave the queue at their deadline, even if no running one ends', async () => {
