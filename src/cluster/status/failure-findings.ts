@@ -1,5 +1,6 @@
 /** Findings about failed or failing nodes, disks, links and replicas. */
 
+import { BLOCK_INDEX_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import {
   type ClusterStatus,
   type Finding,
@@ -152,7 +153,7 @@ function indexProblems({ status, reports }: Observations): Finding[] {
   ];
 }
 
-function unavailableIndexes({ indexes = [], shards }: ClusterStatus): Finding[] {
+function unavailableIndexes({ cluster, indexes = [], shards }: ClusterStatus): Finding[] {
   // A shard without a leader has its own finding, and is the reason why an index lacks its report.
   if (shards.some(({ state }) => state === 'no-leader')) return [];
   const waiting = indexes.filter(({ state }) => state !== 'ready');
@@ -166,7 +167,10 @@ function unavailableIndexes({ indexes = [], shards }: ClusterStatus): Finding[] 
         (a, b) => a - b,
       ),
       summary: `${subject} cannot answer queries until filled (${percent}% done).`,
-      remedy: 'To wait for that, run `rkv health --indexes --wait 30m`.',
+      remedy:
+        cluster.version < BLOCK_INDEX_CLUSTER_VERSION
+          ? `Filling starts at cluster version ${BLOCK_INDEX_CLUSTER_VERSION}. Finish the upgrade, or roll it back.`
+          : 'To wait for that, run `rkv health --indexes --wait 30m`.',
     },
   ];
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect } from 'vitest';
 import { isFinished, type JobRequest } from '../../../src/api/jobs.js';
+import { describeHealthProblem } from '../../../src/cli/status-view.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import { type NodePorts, portsForNode } from '../../../src/launcher/ports.js';
@@ -160,12 +161,14 @@ export class MixedCluster {
     await this.waitUntilHealthy();
   }
 
+  /** Like `rkv health`, this does not wait for indexes, which cannot answer during an upgrade to version 15. */
   async waitUntilHealthy(): Promise<void> {
     for (const node of this.ids) {
-      await waitFor(
-        `node ${node} to see a healthy cluster`,
-        async () => (await this.client.admin.status({ node })).cluster.health === 'ok',
-      );
+      await waitFor(`node ${node} to see a healthy cluster`, async () => {
+        const status = await this.client.admin.status({ node });
+        const findings = (status.findings ?? []).filter(({ kind }) => kind !== 'index-unavailable');
+        return describeHealthProblem({ ...status, findings }) === null;
+      });
     }
   }
 

@@ -44,7 +44,7 @@ const MAX_QUERIES_PER_LANE = 1024;
 const PACE_SAMPLES = 8;
 const REVIEW_INTERVAL_MS = 50;
 const REFUSAL_DELAY_MS = { min: 100, perPending: 2 };
-/** A query may have been slow only by chance, so its level is soon forgotten. */
+/** How long a refusal is remembered. */
 const REFUSED_LEVEL_MS = 3000;
 /** How many canceled and refused queries are remembered. */
 const MAX_REMEMBERED = 4096;
@@ -121,6 +121,13 @@ interface Query {
   readonly waiters: (() => void)[];
 }
 
+interface Refusal {
+  readonly levelIndex: number;
+  readonly endsAt: number;
+  /** A cheap query can sink by chance, so one refusal does not count yet. */
+  readonly isRepeated: boolean;
+}
+
 const waitFor = (query: Query): Promise<void> => new Promise((wake) => query.waiters.push(wake));
 
 function wake({ waiters }: Query): void {
@@ -142,9 +149,7 @@ export class SearchScheduler {
   /** A cancellation can overtake a part that waits for its read index. */
   readonly #canceledIds = new LRUCache<string, true>({ max: MAX_REMEMBERED });
   /** By fingerprint. */
-  readonly #refusals = new LRUCache<string, { levelIndex: number; endsAt: number }>({
-    max: MAX_REMEMBERED,
-  });
+  readonly #refusals = new LRUCache<string, Refusal>({ max: MAX_REMEMBERED });
   #pendingRefusals = 0;
   #openCount = 0;
   #isIterationEndScheduled = false;
@@ -168,7 +173,11 @@ export class SearchScheduler {
     query.parts++;
     query.usedMs -= FREE_MS_PER_PART;
     try {
-      return await this.#runPart(query, search);
+      const result = await this.#runPart(query, search);
+      const { fingerprint = '', levelIndex } = query;
+      if (levelIndex < (this.#refusals.peek(fingerprint)?.levelIndex ?? 0))
+        this.#refusals.delete(fingerprint);
+      return result;
     } catch (error) {
       if (error === TOO_MANY) await this.#delayRefusal(query);
       throw error;
@@ -192,8 +201,11 @@ export class SearchScheduler {
   async #delayRefusal({ fingerprint, levelIndex, usedMs, deadline, parts }: Query): Promise<void> {
     const now = this.#clock.monotonic();
     // A query that has not run says nothing new about its cost.
-    if (fingerprint !== undefined && usedMs > 0)
-      this.#refusals.set(fingerprint, { levelIndex, endsAt: now + REFUSED_LEVEL_MS });
+    if (fingerprint !== undefined && usedMs > 0) {
+      const earlier = this.#refusals.get(fingerprint);
+      const isRepeated = earlier !== undefined && now < earlier.endsAt;
+      this.#refusals.set(fingerprint, { levelIndex, endsAt: now + REFUSED_LEVEL_MS, isRepeated });
+    }
     const { min, perPending } = REFUSAL_DELAY_MS;
     const delayMs = min + (perPending * this.#pendingRefusals++) / parts;
     await sleep(this.#clock, Math.min(delayMs, Math.max(0, deadline - now) / 2));
@@ -245,9 +257,10 @@ export class SearchScheduler {
   /** Moves a query to the level that has just refused an equal one. Returns whether it has. */
   #skipLevels(query: Query): boolean {
     if (query.fingerprint === undefined || query.error !== null) return false;
-    const { levelIndex = 0, endsAt = 0 } = this.#refusals.get(query.fingerprint) ?? {};
-    if (levelIndex <= query.levelIndex || endsAt <= this.#clock.monotonic()) return false;
-    this.#sink(query, levelIndex);
+    const refusal = this.#refusals.get(query.fingerprint);
+    if (!refusal?.isRepeated || refusal.endsAt <= this.#clock.monotonic()) return false;
+    if (refusal.levelIndex <= query.levelIndex) return false;
+    this.#sink(query, refusal.levelIndex);
     return true;
   }
 
