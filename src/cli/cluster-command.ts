@@ -1,7 +1,7 @@
 /** Base class of the `cluster` commands: selects the local cluster and prints its status. */
 
 import { join } from 'node:path';
-import { Args, type Command, Flags } from '@oclif/core';
+import { type Command, Flags } from '@oclif/core';
 import type { ClusterStatus } from '../api/status.js';
 import { sleep, systemClock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
@@ -46,8 +46,6 @@ export const startFlags = {
     defaultHelp: async () => '30s',
   }),
 };
-
-export const nodeArg = Args.string({ description: 'Node ID' });
 
 export const NODE_OR_LEADER = 'Node ID, or "leader" for the node that leads the most shards';
 
