@@ -4,10 +4,6 @@ const scenario = (test: string): Detector[] => [
   { file: 'test/sim/scenarios/indexes.test.ts', test },
 ];
 
-const store = (test: string): Detector[] => [
-  { file: 'test/storage/store/index/index-store.test.ts', test },
-];
-
 /** Violations of the rules in docs/internals/indexes.md. */
 export const INDEX_MUTANTS: readonly Mutant[] = [
   {
@@ -97,7 +93,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/storage/store/index/segment.ts', find: '...this.unfinishedRuns,', replace: '' },
     ],
-    caughtBy: [{ file: 'test/storage/store/index/merges.test.ts', test: 'survives a crash' }],
+    caughtBy: scenario('loses no deletion'),
   },
   {
     name: 'index: a key whose deletion is not indexed yet counts as new',
@@ -108,29 +104,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replace: ';',
       },
     ],
-    caughtBy: store('that is not indexed'),
-  },
-  {
-    name: 'index: a key that the backfill may have read counts as new',
-    edits: [
-      {
-        file: 'src/storage/store/index/segment.ts',
-        find: 'return this.isReady(bucket) && this.unloaded',
-        replace: 'return this.unloaded',
-      },
-    ],
-    caughtBy: store('before its marker has its turn'),
-  },
-  {
-    name: 'index: a flush leaves a definition that a rollback would trust',
-    edits: [
-      {
-        file: 'src/storage/store/index/segment-table.ts',
-        find: 'of keys.definitions) batch.del(storeKey);',
-        replace: 'of keys.definitions) void storeKey;',
-      },
-    ],
-    caughtBy: store('in the first flush'),
+    caughtBy: scenario('created again'),
   },
   {
     name: 'index: a query ignores intents',

@@ -27,7 +27,7 @@ export interface IndexStats {
   readonly failures: number;
   /** The number of postings, which is the number of distinct terms summed over the documents. */
   readonly postings: number;
-  /** The size of the rows and postings before compression. */
+  /** The size of the runs before compression, including deleted documents that no merge has dropped yet. */
   readonly bytes: number;
   readonly buckets: number;
   /** The buckets whose backfill has finished. The index answers queries once all have. */

@@ -220,6 +220,22 @@ describe('a flush that stores a key again after the indexer has claimed it', () 
   });
 });
 
+it('replaces a key that is deleted and created again before the indexer has its turn', async () => {
+  const { scenario, create, write, search, holdIndexer, audit } = await open();
+  await write([`HSET ${FIRST} tags red`]);
+  await create();
+  const claim = holdIndexer();
+  await write([`HSET ${SECOND} tags blue`]);
+  await claim.reached();
+  for (const line of [`DEL ${FIRST}`, `HSET ${FIRST} tags blue`]) {
+    await write([line]);
+    await scenario.advance(SETTLE_MS);
+  }
+  expect(await search('red')).toEqual([]);
+  claim.release();
+  await audit();
+});
+
 it('finds a key that is dirty, marked or indexed', async () => {
   const { scenario, create, write, search, holdIndexer, audit } = await open();
   await create();

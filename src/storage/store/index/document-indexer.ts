@@ -22,6 +22,7 @@ import type { KeyMeta } from '../types.js';
 import { coveredRanges } from './definition.js';
 import { getAll, ReadBatcher, settleAll, toDocument } from './documents.js';
 import type { DocumentKey } from './encoding.js';
+import type { Located } from './locator.js';
 import { countDocument, hasReached, type Progress } from './manifest.js';
 import { setBit } from './run/bitmap.js';
 import { analysisMemory, buildRun, statusOf } from './run/builder.js';
@@ -29,7 +30,7 @@ import { timeSliced } from './run/checkpoint.js';
 import type { AnalysisResult, AnalyzedDocument } from './run/types.js';
 import type { Mark, Segment } from './segment.js';
 import { type BatchContext, SegmentBatch } from './segment-batch.js';
-import { type Located, locate, RunOutput } from './stored-run.js';
+import { RunOutput } from './stored-run.js';
 import type { Analyzer } from './types.js';
 
 const MIB = 1024 * 1024;
@@ -240,7 +241,11 @@ export class DocumentIndexer {
   }
 
   #locate(segment: Segment, keys: readonly DocumentKey[]): Promise<Located[]> {
-    return locate(segment.runs, keys, timeSliced(this.#context.clock, this.#sliceMs));
+    return segment.locator.locate(
+      segment.runs,
+      keys,
+      timeSliced(this.#context.clock, this.#sliceMs),
+    );
   }
 
   /** Returns a result for each version, or only for the first ones if they are too large together. */
@@ -390,7 +395,8 @@ export class DocumentIndexer {
     documents: readonly AnalyzedDocument[],
   ): Promise<void> {
     for (const located of old) {
-      setBit(batch.deleted(located.stored), located.doc);
+      const { stored } = segment.runs.find((state) => state.stored.id === located.runId)!;
+      setBit(batch.deleted(stored), located.doc);
       countDocument(batch.progress(located.bucket), located, -1);
     }
     for (const { bucket, meta, analysis } of documents)
@@ -401,6 +407,7 @@ export class DocumentIndexer {
       batch.addRun(output, await this.#slicer.run(building));
     }
     await batch.write();
+    segment.locator.forget(old);
   }
 
   /**

@@ -30,6 +30,7 @@ export const INDEX_TABLES = { definition: 'd', markers: 'm', runs: 'r', manifest
 /** A build of cluster version 14 takes a segment without this record for garbage. */
 const VERSION_14_DEFINITION = 'D';
 const RUN_ID_BYTES = 6;
+export const BLOCK_NUMBER_BYTES = 4;
 
 const HEADER = INDEX_RANGE.gte.toString('latin1');
 const INDEX_ID_BYTES = 6;
@@ -99,7 +100,9 @@ export class SegmentKeys {
   }
 
   block(runId: number, stream: number, number: number): Buffer {
-    return fromByteKey(this.#runStart(runId) + encodeUint(stream, 2) + encodeUint(number, 4));
+    return fromByteKey(
+      this.#runStart(runId) + encodeUint(stream, 2) + encodeUint(number, BLOCK_NUMBER_BYTES),
+    );
   }
 
   run(runId: number): StoreRange {

@@ -30,7 +30,7 @@ import type { Checkpoint } from './run/checkpoint.js';
 import type { Run } from './run/run.js';
 import type { RunView } from './run/run-view.js';
 import { INDEX_CHANGED, type Segment } from './segment.js';
-import { locate, type RunState } from './stored-run.js';
+import type { RunState } from './stored-run.js';
 import type { IndexDefinition, StoredDocument } from './types.js';
 
 export interface PendingKey extends DocumentKey {
@@ -149,13 +149,13 @@ export class IndexView {
   async runs(checkpoint: Checkpoint = () => undefined): Promise<RunView[]> {
     const views: RunView[] = [];
     const changed = [...this.pending.values()].filter(({ isNew }) => !isNew);
-    for (const { runs, range } of this.#parts) {
+    for (const { segment, runs, range } of this.#parts) {
       const own = changed.filter(({ bucket }) => contains(range, bucket));
-      const outdated = await locate(runs, own, checkpoint);
+      const outdated = await segment.locator.locate(runs, own, checkpoint);
       for (const { stored, deleted } of runs) {
         if (stored.buckets.last < range.first || stored.buckets.first > range.last) continue;
         const hidden = await this.#findCleared(stored.run, checkpoint);
-        for (const located of outdated) if (located.stored === stored) hidden.push(located.doc);
+        for (const located of outdated) if (located.runId === stored.id) hidden.push(located.doc);
         views.push((await stored.view(range, deleted, checkpoint)).without(hidden));
       }
     }

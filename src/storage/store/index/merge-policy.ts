@@ -9,7 +9,7 @@ const MAX_INPUTS = 2 * MERGE_FACTOR;
 /** With this many runs in one tier, indexing waits for the merges. */
 const CROWDED_RUNS = 3 * MERGE_FACTOR;
 /** A run is rewritten once this share of its documents is deleted. */
-const MAX_DELETED_SHARE = 1 / 3;
+const MAX_DELETED_SHARE = 1 / 5;
 /** Bounds the disk space and the time of one merge, if its documents are large. */
 const MAX_RUN_BYTES = 512 * 1024 * 1024;
 

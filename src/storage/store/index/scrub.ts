@@ -27,8 +27,8 @@ import { type DocumentKey, decodeMarker, openRecord, type SegmentKeys } from './
 import type { IndexStore } from './index-store.js';
 import { countDocument, type Totals } from './manifest.js';
 import { hasBit } from './run/bitmap.js';
-import { INDEX_CHANGED, readSegment, type Segment, snapshotContext } from './segment.js';
-import { locate } from './stored-run.js';
+import { INDEX_CHANGED, readSegment, type Segment } from './segment.js';
+import { snapshotContext } from './snapshot-reader.js';
 
 const PAGE_RECORDS = 1000;
 const READ_AHEAD_BYTES = 256 * 1024;
@@ -123,7 +123,7 @@ class SegmentScrub {
     });
     if (marked.size > MAX_MARKERS) return true;
     let digest = 0;
-    for (const { crc } of await locate(runs, [...marked.values()], () => undefined))
+    for (const { crc } of await segment.locator.locate(runs, [...marked.values()], () => undefined))
       digest = digestPlus(digest, crc);
     for (const range of coveredRanges(definition, keys.storagePrefix, bucket)) {
       await this.#forEach(range, (storeKey, stored) => {

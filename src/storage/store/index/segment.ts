@@ -14,6 +14,7 @@ import { totalBytes } from '../encoding/records.js';
 import type { KeyMeta } from '../types.js';
 import { decodeDefinition } from './definition.js';
 import { type DocumentKey, openRecord, SegmentKeys } from './encoding.js';
+import { Locator } from './locator.js';
 import { type Manifest, openManifest, type Progress } from './manifest.js';
 import { type RunSource, type RunState, StoredRun, toEntry } from './stored-run.js';
 import type { IndexDefinition } from './types.js';
@@ -64,6 +65,7 @@ export class Segment {
   readonly keys: SegmentKeys;
   readonly definition: IndexDefinition;
   readonly source: RunSource;
+  readonly locator = new Locator();
   /** As in `Manifest`. */
   progress: (Progress | null)[] = new Array(BUCKETS).fill(null);
   nextRunId = 1;
@@ -222,13 +224,6 @@ export async function* listSegments(
     from = keys.all.lt;
   }
 }
-
-/** Reads through a view of the store, and caches nothing. */
-export const snapshotContext = (snapshot: StoreSnapshot): SegmentContext => ({
-  read: async (storeKey) => (await snapshot.getMany([storeKey]))[0],
-  cache: null,
-  onDamage: () => undefined,
-});
 
 /**
  * Reads a segment's manifest, and the headers and deletions of its runs.

@@ -1,16 +1,15 @@
 /** A run in the store: its records, its deletions, and the views that still need it. */
 
-import type { ByteKey } from '../../../common/bytes.js';
 import type { BucketRange } from '../../../shard/descriptor.js';
 import { BUCKETS } from '../../../shard/slot.js';
 import { crcOfStored } from '../encoding/records.js';
-import { type DocumentKey, openRecord, type SegmentKeys, sealRecord } from './encoding.js';
+import { openRecord, type SegmentKeys, sealRecord } from './encoding.js';
 import type { RunEntry } from './manifest.js';
-import { countBits, difference, fullBitmap, hasBit, newBitmap } from './run/bitmap.js';
+import { countBits, difference, fullBitmap, newBitmap } from './run/bitmap.js';
 import { andThen } from './run/byte-cursor.js';
 import type { Checkpoint } from './run/checkpoint.js';
 import { decodeHeader, encodeHeader, type RunHeader, STREAMS } from './run/header.js';
-import { type DecodedBlocks, Run, type StoredRef } from './run/run.js';
+import { type DecodedBlocks, Run } from './run/run.js';
 import { RunView } from './run/run-view.js';
 import { type Bitmap, type MaybePromise, SYSTEM_COLUMNS } from './run/types.js';
 import type { BlockSink } from './run/writer.js';
@@ -74,7 +73,10 @@ export class StoredRun {
     this.buckets = { first: this.run.minOf(SYSTEM_COLUMNS.bucket), last };
     this.memoryBytes = header.streams
       .flatMap(({ blocks }) => blocks)
-      .reduce((bytes, { fence }) => bytes + BLOCK_INFO_BYTES + fence.length, header.size);
+      .reduce(
+        (bytes, { fence }) => bytes + BLOCK_INFO_BYTES + fence.length,
+        header.size + header.keyFilter.length,
+      );
     this.#keys = source.keys;
     this.#deletionWords = Math.ceil(header.pageBytes / DELETION_BLOCKS_PER_PAGE / WORD_BYTES);
   }
@@ -182,35 +184,3 @@ export const remainingDocuments = ({ stored, deleted }: RunState): Bitmap =>
 /** The share of a run's documents that are not deleted. */
 export const liveShare = ({ stored, deletedCount }: RunState): number =>
   1 - deletedCount / stored.run.size;
-
-export interface Located extends StoredRef {
-  readonly stored: StoredRun;
-  readonly doc: number;
-}
-
-/** Finds the documents that some runs have for distinct keys. Deleted ones do not count. */
-export async function locate(
-  runs: readonly RunState[],
-  keys: readonly DocumentKey[],
-  checkpoint: Checkpoint,
-): Promise<Located[]> {
-  const found: Located[] = [];
-  let missing = keys.toSorted((a, b) => (a.key < b.key ? -1 : 1));
-  // The newest runs are the smallest, and have the keys that change most often.
-  for (const { stored, deleted } of runs.toReversed()) {
-    if (missing.length === 0) break;
-    const { first, last } = stored.buckets;
-    const candidates = missing.filter(({ bucket }) => first <= bucket && bucket <= last);
-    const names: ByteKey[] = candidates.map(({ key }) => key);
-    const hits = new Set<DocumentKey>();
-    const onFound = (position: number, doc: number, ref: StoredRef): void => {
-      if (hasBit(deleted, doc)) return;
-      const { key, bucket, revision, crc, status } = ref;
-      found.push({ key, bucket, revision, crc, status, stored, doc });
-      hits.add(candidates[position]!);
-    };
-    await stored.run.findAll(names, onFound, checkpoint);
-    if (hits.size > 0) missing = missing.filter((key) => !hits.has(key));
-  }
-  return found;
-}

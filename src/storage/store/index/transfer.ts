@@ -28,13 +28,8 @@ import {
 import type { IndexStore } from './index-store.js';
 import { type Progress, type RunEntry, sealManifest } from './manifest.js';
 import { mergeRuns } from './run/merger.js';
-import {
-  INDEX_CHANGED,
-  listSegments,
-  readSegment,
-  type Segment,
-  snapshotContext,
-} from './segment.js';
+import { INDEX_CHANGED, listSegments, readSegment, type Segment } from './segment.js';
+import { snapshotContext } from './snapshot-reader.js';
 import { RunOutput, type RunState } from './stored-run.js';
 import type { IndexId } from './types.js';
 

@@ -85,9 +85,12 @@ export async function openOutgoing(
       }
       const problem = verifier.findMismatch(counts);
       if (problem !== null) throw reportCorruption(context, group, problem);
+      const slice = new TimeSlice(context.clock, SLICE_MS.snapshot);
       for await (const page of sendIndexes(indexes, snapshot, spans)) {
         for (const { key, value } of page) for (const chunk of writer.add(key, value)) yield chunk;
+        if (!slice.isSpent) continue;
         await yieldToEventLoop(context.clock);
+        slice.restart();
       }
       const last = writer.end();
       if (last !== null) yield last;

@@ -72,13 +72,13 @@ describe('the number of runs', () => {
   });
 });
 
-it('rewrites a run once a third of it is deleted', async () => {
+it('rewrites a run once a fifth of it is deleted', async () => {
   const node = await openIndexedShard({ indexLimits: { smallRunBytes: 200 } });
   await load(node.shard, 90);
   await settle(node.state);
-  for (const key of keysUpTo(31)) await del(node.shard, key);
+  for (const key of keysUpTo(19)) await del(node.shard, key);
   await settle(node.state);
-  await until(() => runSizes(node).join() === '59');
+  await until(() => runSizes(node).join() === '71');
   await awaitNoGarbage(node.state, node.store);
 });
 

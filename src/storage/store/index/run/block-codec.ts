@@ -21,28 +21,32 @@ const out = new ByteWriter();
  * each. If any number does not allow that, all are stored as doubles.
  */
 function packNumbers(numbers: readonly number[]): void {
+  const { length } = numbers;
   let min = numbers[0] ?? 0;
   let max = min;
   let areIntegers = true;
-  for (const number of numbers) {
+  for (let i = 0; i < length; i++) {
+    const number = numbers[i]!;
     if (number < min) min = number;
     if (number > max) max = number;
-    areIntegers &&= Number.isSafeInteger(number) && !Object.is(number, -0);
+    // Only a double can hold -0.
+    if (Math.floor(number) !== number || (number === 0 && 1 / number < 0)) areIntegers = false;
   }
-  let width = 0;
-  while (width <= 4 && max - min >= 256 ** width) width++;
-  if (!areIntegers || width > 4) width = DOUBLE_BYTES;
-  out.varint(numbers.length);
+  const isPacked = areIntegers && [min, max].every(Number.isSafeInteger) && max - min < 2 ** 32;
+  const width = isPacked ? (39 - Math.clz32(max - min)) >>> 3 : DOUBLE_BYTES;
+  out.varint(length);
   out.byte(width);
-  if (width === DOUBLE_BYTES) {
-    for (const number of numbers) out.double(number);
-    return;
-  }
-  out.double(min);
-  let at = out.advance(width * numbers.length);
+  if (isPacked) out.double(min);
+  let at = out.advance(width * length);
   const { buffer } = out;
-  for (const number of numbers)
-    for (let i = 0, rest = number - min; i < width; i++, rest >>>= 8) buffer[at++] = rest;
+  if (isPacked) {
+    for (let i = 0; i < length; i++)
+      for (let byte = 0, rest = (numbers[i]! - min) | 0; byte < width; byte++, rest >>= 8)
+        buffer[at++] = rest;
+  } else {
+    const view = new DataView(buffer.buffer, buffer.byteOffset + at);
+    for (let i = 0; i < length; i++) view.setFloat64(DOUBLE_BYTES * i, numbers[i]!);
+  }
 }
 
 function unpackNumbers(reader: ByteReader): Float64Array {

@@ -16,6 +16,7 @@ import {
   type AnalysisResult,
   type AnalyzedDocument,
   type ColumnValues,
+  type DocumentTerms,
   SYSTEM_COLUMNS,
 } from './types.js';
 import { type BlockSink, RunWriter } from './writer.js';
@@ -57,7 +58,7 @@ export function* buildRun(
   limits: BlockLimits,
 ): Steps<RunHeader> {
   const sorted = sortByKey(documents);
-  const writer = new RunWriter(sink, limits);
+  const writer = new RunWriter(sorted.length, sink, limits);
   for (const [doc, { key, bucket, meta, analysis }] of sorted.entries()) {
     if (doc % ITEMS_PER_STEP === 0) yield;
     writer.addDocument(key, bucket, meta.revision, meta.crc, statusOf(analysis));
@@ -87,26 +88,62 @@ export function* memoryRun(
 }
 
 function* writeTerms(writer: RunWriter, analyses: readonly (Analysis | null)[]): Steps {
-  const sorter = new TermSorter(analyses);
+  const { terms, docs } = yield* concatenate(analyses);
+  const sorter = new TermSorter(terms);
   yield* sorter.sort();
-  const { order, docs, firstEntries } = sorter;
+  const { order } = sorter;
+  const { frequencies, positions, positionEnds } = terms;
   const out = writer.positions;
   for (let at = 0, work = 0; at < order.length; at++) {
     const entry = order[at]!;
-    const doc = docs[entry]!;
-    const i = entry - firstEntries[doc]!;
-    const { frequencies, positions, positionEnds } = analyses[doc]!;
-    const end = positionEnds[i]!;
-    for (let j = i === 0 ? 0 : positionEnds[i - 1]!, previous = 0; j < end; j++) {
-      out.varint(positions[j]! - previous);
-      previous = positions[j]!;
+    const end = positionEnds[entry]!;
+    for (let i = entry === 0 ? 0 : positionEnds[entry - 1]!, previous = 0; i < end; i++) {
+      out.varint(positions[i]! - previous);
+      previous = positions[i]!;
       if (++work % ITEMS_PER_STEP === 0) yield;
     }
-    writer.addPosting(doc, frequencies[i]!);
+    writer.addPosting(docs?.[entry] ?? 0, frequencies[entry]!);
     if (at + 1 === order.length || sorter.compare(entry, order[at + 1]!) !== 0)
       writer.endTerm(sorter.term(entry));
     if (++work % ITEMS_PER_STEP === 0) yield;
   }
+}
+
+/**
+ * Joins the terms of all documents, which are then visited in random order. A single document needs no
+ * copy, and a large one is usually alone.
+ *
+ * @returns Also the document of each term, or null if there is only one document.
+ */
+function* concatenate(
+  analyses: readonly (Analysis | null)[],
+): Steps<{ terms: DocumentTerms; docs: Uint32Array | null }> {
+  if (analyses.length === 1 && analyses[0]) return { terms: analyses[0], docs: null };
+  const total = (sizeOf: (analysis: Analysis) => number | undefined): number =>
+    analyses.reduce((sum, analysis) => sum + ((analysis && sizeOf(analysis)) ?? 0), 0);
+  const count = total(({ termEnds }) => termEnds.length);
+  const termBytes = new Uint8Array(total((analysis) => analysis.termBytes.length));
+  const positions = new Uint32Array(total((analysis) => analysis.positions.length));
+  const termEnds = new Uint32Array(count);
+  const frequencies = new Uint32Array(count);
+  const positionEnds = new Uint32Array(count);
+  const docs = new Uint32Array(count);
+  for (let doc = 0, entry = 0, bytesAt = 0, positionsAt = 0; doc < analyses.length; doc++) {
+    const analysis = analyses[doc];
+    if (!analysis) continue;
+    termBytes.set(analysis.termBytes, bytesAt);
+    positions.set(analysis.positions, positionsAt);
+    for (let i = 0; i < analysis.termEnds.length; i++) {
+      termEnds[entry] = bytesAt + analysis.termEnds[i]!;
+      frequencies[entry] = analysis.frequencies[i]!;
+      positionEnds[entry] = positionsAt + analysis.positionEnds[i]!;
+      docs[entry] = doc;
+      if (++entry % (8 * ITEMS_PER_STEP) === 0) yield;
+    }
+    bytesAt += analysis.termEnds.at(-1) ?? 0;
+    positionsAt += analysis.positionEnds.at(-1) ?? 0;
+  }
+  return { terms: { termBytes, termEnds, frequencies, positions, positionEnds }, docs };
 }
 
 const SYSTEM_NUMBERS: readonly [number, (document: AnalyzedDocument) => number | null][] = [

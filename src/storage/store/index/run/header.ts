@@ -4,7 +4,7 @@
  */
 
 import type { ByteKey } from '../../../../common/bytes.js';
-import { decode, double, encode, list, oneOf, struct, text, uint } from '../../../layout.js';
+import { bytes, decode, double, encode, list, oneOf, struct, text, uint } from '../../../layout.js';
 import type { BlockSummary, ColumnValues } from './types.js';
 
 /** A column's number is also that of its stream. */
@@ -63,11 +63,13 @@ export interface StreamInfo {
 export interface RunHeader {
   /** The number of documents. At least 1. */
   readonly size: number;
-  /** The size of all blocks. */
+  /** The size of all blocks, and of the filter. */
   readonly bytes: number;
   readonly postings: number;
   readonly minRevision: number;
   readonly pageBytes: number;
+  /** A Bloom filter of the keys. */
+  readonly keyFilter: Uint8Array;
   /** Only those that have blocks. */
   readonly streams: readonly StreamInfo[];
 }
@@ -87,6 +89,7 @@ const HEADER = struct<RunHeader>({
   postings: uint(),
   minRevision: uint(),
   pageBytes: uint(),
+  keyFilter: bytes,
   streams: list(
     struct<StreamInfo>({
       stream: uint(),

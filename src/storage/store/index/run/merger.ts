@@ -5,7 +5,7 @@
 
 import { assert } from '../../../../common/assert.js';
 import type { ByteKey } from '../../../../common/bytes.js';
-import { hasBit } from './bitmap.js';
+import { countBits, hasBit } from './bitmap.js';
 import type { TableBlock } from './block-codec.js';
 import { type ByteCursor, MAX_VARINT_BYTES } from './byte-cursor.js';
 import { type BlockLimits, type RunHeader, STREAMS } from './header.js';
@@ -111,7 +111,9 @@ export async function* mergeRuns(
   sink: BlockSink,
   limits: BlockLimits,
 ): Merging<MergeResult> {
-  const merger = new Merger(inputs, new RunWriter(sink, limits), limits);
+  const size = inputs.reduce((sum, { kept }) => sum + countBits(kept), 0);
+  assert(size > 0, 'a run must have a document');
+  const merger = new Merger(inputs, new RunWriter(size, sink, limits), limits);
   yield* merger.mergeDocuments();
   yield* merger.mergeTerms();
   const columns = new Map<number, ColumnValues['kind']>();
@@ -164,7 +166,6 @@ class Merger {
       if (cursor.name === undefined) await cursor.nextBlock();
       if (this.#spend(ENTRY_UNITS + key.length / BYTES_PER_UNIT)) yield;
     }
-    assert(this.#size > 0, 'a run must have a document');
   }
 
   async *mergeTerms(): Merging {
@@ -215,7 +216,9 @@ class Merger {
       }
       if (doc >= 0) writer.addPosting(doc, frequency);
       this.#units += 1 + (frequency >>> 3);
-      if (!cursor.next()) active.splice(best, 1);
+      if (cursor.next()) continue;
+      active[best] = active.at(-1)!;
+      active.pop();
     }
     return undefined;
   }

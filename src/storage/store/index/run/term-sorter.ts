@@ -13,51 +13,37 @@ const ENTRIES_PER_STEP = 16 * 1024;
 /** One for each byte, after one for the end of a term. */
 const DIGITS = 257;
 
-/** An entry is one term of one document. Entries are numbered by document, and then as given. */
+/** An entry is a position in `termEnds`. The same term may have many. */
 export class TermSorter {
-  /** The entries. After `sort`, by term and then by document. */
+  /** After `sort`, the entries in the order of their terms. */
   readonly order: Uint32Array;
-  /** The document of each entry, and the first entry of each document. */
-  readonly docs: Uint32Array;
-  readonly firstEntries: Uint32Array;
-  readonly #documents: readonly (DocumentTerms | null)[];
-  readonly #bytes: Buffer;
-  readonly #starts: Uint32Array;
+  readonly #bytes: Uint8Array;
+  readonly #ends: Uint32Array;
 
-  constructor(documents: readonly (DocumentTerms | null)[]) {
-    let entries = 0;
-    let bytes = 0;
-    for (const document of documents) {
-      entries += document?.termEnds.length ?? 0;
-      bytes += document?.termEnds.at(-1) ?? 0;
-    }
-    this.#documents = documents;
-    this.order = new Uint32Array(entries);
-    this.docs = new Uint32Array(entries);
-    this.firstEntries = new Uint32Array(documents.length);
-    this.#bytes = Buffer.allocUnsafe(bytes);
-    this.#starts = new Uint32Array(entries + 1);
+  constructor({ termBytes, termEnds }: DocumentTerms) {
+    this.#bytes = termBytes;
+    this.#ends = termEnds;
+    this.order = new Uint32Array(termEnds.length);
+    for (let entry = 0; entry < termEnds.length; entry++) this.order[entry] = entry;
   }
 
   term(entry: number): ByteKey {
-    return getLatin1(this.#bytes, this.#starts[entry]!, this.#starts[entry + 1]!);
+    return getLatin1(this.#bytes, this.#start(entry), this.#ends[entry]!);
   }
 
   /** Compares two entries' terms, whose first `depth` bytes are equal. */
   compare(a: number, b: number, depth = 0): number {
     const bytes = this.#bytes;
-    const starts = this.#starts;
-    const aEnd = starts[a + 1]!;
-    const bEnd = starts[b + 1]!;
-    let i = starts[a]! + depth;
-    let j = starts[b]! + depth;
+    const aEnd = this.#ends[a]!;
+    const bEnd = this.#ends[b]!;
+    let i = this.#start(a) + depth;
+    let j = this.#start(b) + depth;
     for (; i < aEnd && j < bEnd; i++, j++) if (bytes[i] !== bytes[j]) return bytes[i]! - bytes[j]!;
     return aEnd - i - (bEnd - j);
   }
 
   /** An MSD radix sort. It is stable, so the documents of each term stay in order. */
   *sort(): Steps {
-    yield* this.#gather();
     const { order } = this;
     const spare = new Uint32Array(order.length);
     const offsets = new Uint32Array(DIGITS);
@@ -94,26 +80,13 @@ export class TermSorter {
     }
   }
 
-  *#gather(): Steps {
-    let entry = 0;
-    for (const [doc, document] of this.#documents.entries()) {
-      this.firstEntries[doc] = entry;
-      if (document === null) continue;
-      const { termBytes, termEnds } = document;
-      const base = this.#starts[entry]!;
-      this.#bytes.set(termBytes.subarray(0, termEnds.at(-1) ?? 0), base);
-      for (let i = 0; i < termEnds.length; i++) {
-        this.order[entry] = entry;
-        this.docs[entry] = doc;
-        this.#starts[++entry] = base + termEnds[i]!;
-        if (entry % ENTRIES_PER_STEP === 0) yield;
-      }
-    }
+  #start(entry: number): number {
+    return entry === 0 ? 0 : this.#ends[entry - 1]!;
   }
 
   #digit(entry: number, depth: number): number {
-    const at = this.#starts[entry]! + depth;
-    return at < this.#starts[entry + 1]! ? this.#bytes[at]! + 1 : 0;
+    const at = this.#start(entry) + depth;
+    return at < this.#ends[entry]! ? this.#bytes[at]! + 1 : 0;
   }
 
   #count(from: number, to: number, depth: number, counts: Uint32Array): void {

@@ -4,6 +4,7 @@ import { ByteWriter } from '../../../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../../../common/bytes.js';
 import { NameMap } from '../../../../common/map-key.js';
 import { encodeBlobs, encodeNumbers, encodeStrings, encodeTable } from './block-codec.js';
+import { addToFilter, hashKey, newFilter } from './bloom-filter.js';
 import {
   type BlockInfo,
   type BlockLimits,
@@ -186,6 +187,7 @@ export class RunWriter {
   readonly #postings: PageWriter;
   readonly #positions: PageWriter;
   readonly #columns: ColumnWriter[] = [];
+  readonly #keyFilter: Uint8Array;
   #size = 0;
   #minRevision = Infinity;
   #postingCount = 0;
@@ -195,7 +197,9 @@ export class RunWriter {
   #postingsAt = 0;
   #positionsAt = 0;
 
-  constructor(sink: BlockSink, limits: BlockLimits) {
+  /** @param size - The number of documents that will be added. */
+  constructor(size: number, sink: BlockSink, limits: BlockLimits) {
+    this.#keyFilter = newFilter(size);
     this.#sink = sink;
     this.#limits = limits;
     this.#documents = new TableWriter(STREAMS.documents, sink, limits);
@@ -208,6 +212,7 @@ export class RunWriter {
   addDocument(key: ByteKey, bucket: number, revision: number, crc: number, status: number): void {
     this.#documents.add(key, [bucket, revision, crc, status]);
     this.#minRevision = Math.min(this.#minRevision, revision);
+    addToFilter(this.#keyFilter, hashKey(key));
     this.#size++;
   }
 
@@ -259,10 +264,11 @@ export class RunWriter {
     for (const stream of all) stream.flush();
     return {
       size: this.#size,
-      bytes: all.reduce((sum, { bytes }) => sum + bytes, 0),
+      bytes: all.reduce((sum, { bytes }) => sum + bytes, this.#keyFilter.length),
       postings: this.#postingCount,
       minRevision: this.#minRevision,
       pageBytes: this.#limits.pageBytes,
+      keyFilter: this.#keyFilter,
       streams: all.map(({ info }) => info).filter(({ blocks }) => blocks.length > 0),
     };
   }
