@@ -149,14 +149,23 @@ export class IndexView {
   async runs(checkpoint: Checkpoint = () => undefined): Promise<RunView[]> {
     const views: RunView[] = [];
     const changed = [...this.pending.values()].filter(({ isNew }) => !isNew);
-    for (const { segment, runs, range } of this.#parts) {
-      const own = changed.filter(({ bucket }) => contains(range, bucket));
+    // After splits and merges, a shard can have several spans of one segment. Each run still comes once.
+    for (const segment of new Set(this.#parts.map((part) => part.segment))) {
+      const parts = this.#parts.filter((part) => part.segment === segment);
+      const { runs } = parts[0] as Part;
+      const own = changed.filter(({ bucket }) => this.#segment(bucket) === segment);
       const outdated = await segment.locator.locate(runs, own, checkpoint);
       for (const { stored, deleted } of runs) {
-        if (stored.buckets.last < range.first || stored.buckets.first > range.last) continue;
+        let view: RunView | undefined;
+        for (const { range } of parts) {
+          if (stored.buckets.last < range.first || stored.buckets.first > range.last) continue;
+          const inRange = await stored.view(range, deleted, checkpoint);
+          view = view?.unitedWith(inRange) ?? inRange;
+        }
+        if (view === undefined) continue;
         const hidden = await this.#findCleared(stored.run, checkpoint);
         for (const located of outdated) if (located.runId === stored.id) hidden.push(located.doc);
-        views.push((await stored.view(range, deleted, checkpoint)).without(hidden));
+        views.push(view.without(hidden));
       }
     }
     return views;

@@ -506,6 +506,17 @@ describe('nothing is analyzed again', () => {
     await expectIntact(state);
   });
 
+  it('after the halves are merged again, and a view has each run once', async () => {
+    const { state, shard } = await openSplit();
+    const spans = [...shard.descriptor.spans, ...state.shard(CHILD).descriptor.spans];
+    shard.merge(CHILD, { range: { first: 0, last: 255 }, spans });
+    const view = openView(state, shard);
+    const runs = await view.runs();
+    expect(runs.map(({ liveCount }) => liveCount)).toEqual([40]);
+    expect(await runs[0]!.totalLength()).toBe(40);
+    await view.close();
+  });
+
   it('after buckets have left, changed elsewhere, come back and been merged', async () => {
     const [home, away, third] = [await openSplit(), await openNode(), await openNode()];
     const { lower } = home;

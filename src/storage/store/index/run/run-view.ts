@@ -77,6 +77,13 @@ export class RunView {
     return new RunView(this.run, present!, live!, failed!, this);
   }
 
+  /** @param other - A view of the same run. */
+  unitedWith(other: RunView): RunView {
+    const union = (name: 'present' | 'live' | 'failed'): Bitmap =>
+      this[name].map((word, i) => word | other[name][i]!);
+    return new RunView(this.run, union('present'), union('live'), union('failed'));
+  }
+
   /** The sum of the live documents' lengths. */
   async totalLength(): Promise<number> {
     const parent = this.#parent;
