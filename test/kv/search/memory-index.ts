@@ -7,12 +7,13 @@ import { UNMETERED } from '../../../src/kv/json/node.js';
 import { parseJson } from '../../../src/kv/json/parse.js';
 import { analyze } from '../../../src/kv/search/indexing/analyze.js';
 import { parseSchema } from '../../../src/kv/search/language/schema.js';
+import { WordStarts } from '../../../src/kv/search/language/words.js';
 import { readStatistics } from '../../../src/kv/search/query/collect.js';
 import type { Budget } from '../../../src/kv/search/query/collector.js';
 import { executeSearch } from '../../../src/kv/search/query/execute.js';
 import { Pager } from '../../../src/kv/search/query/pager.js';
 import { sumStatistics } from '../../../src/kv/search/query/scores.js';
-import type { IndexSource } from '../../../src/kv/search/query/source.js';
+import type { IndexSource, Needs } from '../../../src/kv/search/query/source.js';
 import type { DocumentContent, Schema, Search } from '../../../src/kv/search/types.js';
 import { memoryRun } from '../../../src/storage/store/index/run/builder.js';
 import type { BlockLimits } from '../../../src/storage/store/index/run/header.js';
@@ -41,7 +42,10 @@ export const json = (value: unknown): DocumentContent => ({
 const TINY_BLOCKS = { columnDocuments: 3, tableEntries: 2, pageBytes: 16 };
 const META = { revision: 1, crc: 0, expiresAt: null, tree: null } as AnalyzedDocument['meta'];
 
-/** Deals the documents out to some runs. Each run also has deleted copies of the next one's documents. */
+/**
+ * Deals the documents out to some runs. Each run also has deleted copies of the next one's documents.
+ * If the first run is small, it has only what each query needs, like a run of pending keys.
+ */
 export class MemoryIndex implements IndexSource, Budget {
   readonly budget = this;
   readonly schema: Schema;
@@ -52,6 +56,7 @@ export class MemoryIndex implements IndexSource, Budget {
   maxYields = Infinity;
   readonly #contents: ReadonlyMap<ByteKey, DocumentContent>;
   readonly #runs: RunView[] = [];
+  #firstRunFor: ((needs: Needs) => RunView) | undefined;
 
   constructor(
     schema: Schema,
@@ -71,21 +76,24 @@ export class MemoryIndex implements IndexSource, Budget {
         (rank) => rank % runCount === run || rank % (2 * runCount) === (run + 1) % runCount,
       );
       const deleted = [...ranks.keys()].filter((doc) => ranks[doc]! % runCount !== run);
-      this.#runs.push(
-        runToEnd(
-          memoryRun(
-            ranks.map((rank) => analyzed[rank]!),
-            limits,
-          ),
-        ).without(deleted),
-      );
+      const own = ranks.map((rank) => analyzed[rank]!);
+      const build = (documents: AnalyzedDocument[]) =>
+        runToEnd(memoryRun(documents, limits)).without(deleted);
+      this.#runs.push(build(own));
+      if (run > 0 || own.length > 20) continue;
+      this.#firstRunFor = ({ fields, wordPrefixes }) => {
+        const words = new WordStarts(wordPrefixes);
+        const analyzePart = (key: ByteKey) =>
+          runToEnd(analyze(schema, key, this.#contents.get(key)!, fields, words));
+        return build(own.map((each) => ({ ...each, analysis: analyzePart(each.key) })));
+      };
     }
   }
 
   /** Each query calls this once, and starts with all of its memory. */
-  async runs() {
+  async runs(needs: Needs) {
     this.used.bytes = 0;
-    return this.#runs;
+    return this.#firstRunFor ? this.#runs.with(0, this.#firstRunFor(needs)) : this.#runs;
   }
 
   checkExpiry(): void {}

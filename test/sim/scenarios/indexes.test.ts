@@ -545,6 +545,23 @@ it('finds the latest version of a pending key that is written again', async () =
   await audit();
 });
 
+it('finds each word among more pending texts than a query analyzes in full', async () => {
+  const { create, write, startQuery, audit } = await open({ options: { flushAgeMs: 60_000 } });
+  const count = async (word: string) => {
+    const filter: Filter = { text: word, matches: ({ text }) => text?.includes(word) ?? false };
+    return ((await startQuery('orders', searchAll(filter))()) as Plain[])[0];
+  };
+  const textOf = (word: string) => `${word},${'x'.repeat(3000)}`;
+  await create();
+  await write([`HSET ${FIRST} text fox,owl`]);
+  expect(await count('fox')).toBe(1);
+  await write(MANY.map((key, i) => `HSET ${key} text ${textOf(i < 10 ? 'fox' : 'owl')}`));
+  expect([await count('fox'), await count('owl')]).toEqual([11, 31]);
+  await write([`HSET ${MANY[0]} text ${textOf('owl')}`]);
+  expect([await count('fox'), await count('owl')]).toEqual([10, 32]);
+  await audit();
+});
+
 describe('a broad query', () => {
   const KEYS = Array.from({ length: 600 }, (_, i) => `order:${i}`);
   const ORDERINGS = [[], ['SORTBY', 'n'], ['SORTBY', 'n', 'DESC']];

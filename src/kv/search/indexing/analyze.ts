@@ -22,6 +22,7 @@ import {
   stopWordsOf,
   type WordSink,
   WordSplitter,
+  type WordStarts,
 } from '../language/words.js';
 import type {
   DocumentContent,
@@ -51,12 +52,14 @@ let spareTable: TermTable | null = null;
  * @param content - A hash needs only the fields of the schema and of its filter.
  * @param wanted - Limits the terms, the columns and the length to these fields. The other fields are
  *   still checked, so the same documents fail.
+ * @param words - Other words may get no terms. They still count for the positions and the length.
  */
 export function* analyze(
   schema: Schema,
   key: ByteKey,
   content: DocumentContent,
   wanted: ReadonlySet<Field> | null = null,
+  words: WordStarts | null = null,
 ): Steps<AnalysisResult> {
   const table = spareTable ?? new TermTable();
   spareTable = null;
@@ -64,7 +67,7 @@ export function* analyze(
     const work = new Work();
     if (schema.filter && !(yield* passesFilter(schema.filter, key, content, work))) return null;
     const values = yield* fieldValues(schema, content, work);
-    const builder = new AnalysisBuilder(schema, table, work);
+    const builder = new AnalysisBuilder(schema, table, work, words);
     for (const field of schema.fields) {
       const found = values[field.ordinal];
       if (found !== undefined && (wanted?.has(field) ?? true))
@@ -87,8 +90,11 @@ class AnalysisBuilder implements WordSink {
   readonly #columns: ColumnValues[] = [];
   /** Of the field whose text is being split. */
   #ordinal = 0;
+  readonly #wantedWords: WordStarts | null;
+  #currentWord: 'empty' | 'kept' | 'skipped' = 'empty';
 
-  constructor(schema: Schema, table: TermTable, work: Work) {
+  constructor(schema: Schema, table: TermTable, work: Work, wantedWords: WordStarts | null) {
+    this.#wantedWords = wantedWords;
     this.#table = table;
     this.#work = work;
     this.#stopWords = stopWordsOf(schema);
@@ -128,11 +134,26 @@ class AnalysisBuilder implements WordSink {
   }
 
   append(text: ByteKey, start: number, end: number): void {
-    this.#table.append(text, start, end);
+    if (this.#currentWord === 'empty') {
+      // A word that may be a stop word is kept until its end, since a stop word has no position.
+      const isUnwanted =
+        this.#wantedWords !== null &&
+        end - start > 1 &&
+        !this.#wantedWords.mayInclude(text, start) &&
+        !this.#stopWords.starts.mayInclude(text, start);
+      this.#currentWord = isUnwanted ? 'skipped' : 'kept';
+    }
+    if (this.#currentWord === 'kept') this.#table.append(text, start, end);
   }
 
   endWord(): void {
     const table = this.#table;
+    const isSkipped = this.#currentWord === 'skipped';
+    this.#currentWord = 'empty';
+    if (isSkipped) {
+      table.skipWord();
+      return;
+    }
     const word = table.textOf(table.size, this.#stopWords.maxBytes);
     if (word === null || !this.#stopWords.has(word)) table.addWord();
     table.begin(this.#ordinal, TERM_KINDS.word);

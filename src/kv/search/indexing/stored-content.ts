@@ -22,6 +22,7 @@ import {
   toNamedField,
 } from '../../types/hash.js';
 import { schemaOf } from '../language/definition.js';
+import type { WordStarts } from '../language/words.js';
 import type { DocumentContent, Field as SchemaField } from '../types.js';
 import { analyze } from './analyze.js';
 
@@ -102,16 +103,17 @@ export function hasOnlyExpiredFields(document: StoredDocument, asOf: number): Pr
  * The node's `Analyzer`.
  *
  * @param asOf - See `readContent`. By default no field is left out, so that the result depends on no clock.
- * @param wanted - See `analyze`.
+ * @param wanted - See `analyze`, also for `words`.
  */
 export const analyzeStored = (async (
   definition: IndexDefinition,
   document: StoredDocument,
   asOf = -Infinity,
   wanted: ReadonlySet<SchemaField> | null = null,
+  words: WordStarts | null = null,
 ): Promise<Steps<AnalysisResult>> => {
   const content = await readContent(document, identifiersOf(definition), asOf);
-  return analyzeSafely(definition, document.key, content, wanted);
+  return analyzeSafely(definition, document.key, content, wanted, words);
 }) satisfies Analyzer;
 
 function identifiersOf(definition: IndexDefinition): ByteKey[] {
@@ -132,10 +134,11 @@ function* analyzeSafely(
   key: ByteKey,
   content: DocumentContent | null,
   wanted: ReadonlySet<SchemaField> | null,
+  words: WordStarts | null,
 ): Steps<AnalysisResult> {
   if (content === null) return { failure: `the indexed fields exceed ${MAX_CONTENT_BYTES} bytes` };
   try {
-    return yield* analyze(schemaOf(definition), key, content, wanted);
+    return yield* analyze(schemaOf(definition), key, content, wanted, words);
   } catch (error) {
     return { failure: toByteKey(Buffer.from(`internal error: ${error}`)) };
   }

@@ -48,6 +48,7 @@ export class TermTable {
   #sequence: Uint32Array = new Uint32Array(INITIAL_ITEMS);
   #sequenceLength = 0;
   #positionCount = 0;
+  #skippedCount = 0;
   /** The end of the current term, and its hash so far. */
   #end = 0;
   #hash = 0;
@@ -59,7 +60,7 @@ export class TermTable {
     if (this.#ends.length > 4 * INITIAL_ITEMS) return false;
     this.#mask = INITIAL_SLOTS - 1;
     this.#slots.fill(0, 0, INITIAL_SLOTS);
-    this.size = this.#sequenceLength = this.#positionCount = this.#end = 0;
+    this.size = this.#sequenceLength = this.#positionCount = this.#skippedCount = this.#end = 0;
     return true;
   }
 
@@ -138,14 +139,20 @@ export class TermTable {
     this.#positionCount++;
   }
 
+  /** Counts a word at the next position, but adds no term. */
+  skipWord(): void {
+    this.#sequence[this.#sequenceLength++] = GAP;
+    this.#skippedCount++;
+  }
+
   /** Leaves out a position, or with `isNewField` goes back to 0. Needs the room of one term. */
   startValue(isNewField: boolean): void {
     this.#sequence[this.#sequenceLength++] = isNewField ? RESTART : GAP;
   }
 
-  /** The number of calls of `addWord`. */
+  /** The number of calls of `addWord` and `skipWord`. */
   get wordCount(): number {
-    return this.#positionCount;
+    return this.#positionCount + this.#skippedCount;
   }
 
   /**

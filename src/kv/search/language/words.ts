@@ -7,13 +7,41 @@ import { ITEM_UNITS } from '../work.js';
 import { classOf, IN_WORD, normalize, PUNCTUATION, SPACE, SYMBOL } from './unicode.js';
 import { codePointAt, isAsciiSpace, sizeOf } from './utf8.js';
 
+/** A quick test that rules out most words that have none of some prefixes. It compares two bytes. */
+export class WordStarts {
+  /** Equal for two objects only if they accept the same words. */
+  readonly id: string;
+  /** One bit for each pair of bytes. */
+  readonly #pairs = new Uint8Array(8192);
+
+  constructor(prefixes: Iterable<ByteKey>) {
+    const starts = new Set(Array.from(prefixes, (prefix) => prefix.slice(0, 2)));
+    this.id = JSON.stringify([...starts]);
+    for (const start of starts) {
+      const [first, second] = [start.charCodeAt(0), start.charCodeAt(1)];
+      if (start.length === 0) this.#pairs.fill(0xff);
+      else if (start.length === 1) this.#pairs.fill(0xff, 32 * first, 32 * (first + 1));
+      else this.#pairs[32 * first + (second >>> 3)]! |= 1 << (second & 7);
+    }
+  }
+
+  /** The word at `start` must have at least two bytes. */
+  mayInclude(text: ByteKey, start: number): boolean {
+    const second = text.charCodeAt(start + 1);
+    return (this.#pairs[32 * text.charCodeAt(start) + (second >>> 3)]! & (1 << (second & 7))) !== 0;
+  }
+}
+
 export class StopWords {
+  /** Of those with at least two bytes. */
+  readonly starts: WordStarts;
   /** The length of the longest. */
   readonly maxBytes: number;
   readonly #words: ReadonlySet<ByteKey>;
 
   constructor(words: readonly ByteKey[]) {
     this.#words = new Set(words.map((word) => normalize(word, 'words')));
+    this.starts = new WordStarts([...this.#words].filter((word) => word.length > 1));
     this.maxBytes = Math.max(0, ...Array.from(this.#words, (word) => word.length));
   }
 
@@ -156,3 +184,6 @@ export const STEM_UNITS = 4 * ITEM_UNITS;
 /** Returns the English (Porter2) stem of a normalized word. Both begin with the same byte. */
 export const stemOf = (word: ByteKey): ByteKey =>
   word.length > MAX_STEMMED_BYTES || word.startsWith("'") ? word : stem(word);
+
+/** Returns what all words with this stem start with. A short stem can differ early, as `die` does from `dying`. */
+export const startOfStemmed = (stem: ByteKey): ByteKey => stem.slice(0, stem.length > 3 ? 2 : 1);

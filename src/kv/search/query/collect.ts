@@ -14,7 +14,7 @@ import { nearestFirst } from './orders.js';
 import { type Plan, planQuery } from './plan.js';
 import { RunScores } from './scores.js';
 import { split } from './selection.js';
-import type { IndexSource } from './source.js';
+import type { IndexSource, Needs } from './source.js';
 import { perform, type Task, wait } from './task.js';
 import { TopMatches } from './top-matches.js';
 
@@ -63,7 +63,7 @@ async function scan<Result>(
   const context: QueryContext = { source, work, vectors };
   const isRanked = collector.needsScores && plan.scoredTerms.length > 0;
   const fields = [...collector.fields, ...vectors.map(({ field }) => field)];
-  const views = await source.runs(neededFields(schema, plan, isRanked, fields));
+  const views = await source.runs(needsOf(schema, plan, isRanked, fields));
   const statistics = isRanked
     ? (given ?? (await perform(budget, countStatistics(plan, views))))
     : NO_STATISTICS;
@@ -99,9 +99,12 @@ async function scan<Result>(
 }
 
 /** A document's length counts the words of all its TEXT fields. */
-function neededFields(schema: Schema, plan: Plan, isRanked: boolean, others: readonly Field[]) {
+function needsOf(schema: Schema, plan: Plan, isRanked: boolean, others: readonly Field[]): Needs {
   const texts = isRanked ? schema.fields.filter(({ type }) => type === 'TEXT') : [];
-  return new Set([...plan.fields, ...texts, ...others]);
+  return {
+    fields: new Set([...plan.fields, ...texts, ...others]),
+    wordPrefixes: plan.wordPrefixes,
+  };
 }
 
 /** @param keys - Sorted. */
@@ -122,7 +125,7 @@ export async function readStatistics(
 ): Promise<TextStatistics> {
   const { budget } = source;
   const plan = await budget.run(planQuery(query, new Work(), budget));
-  const views = await source.runs(neededFields(schema, plan, true, []));
+  const views = await source.runs(needsOf(schema, plan, true, []));
   return perform(budget, countStatistics(plan, views));
 }
 

@@ -3,11 +3,17 @@
  *
  * Most of the keys that are pending for one query still are for the next. So the runs are kept, and the
  * next query masks the documents that have changed or been indexed since. It analyzes only the rest.
+ *
+ * During a bulk load of texts, the rest can be a megabyte, and every query would take as long as the
+ * indexer does. Most of that time goes into stems and postings. So a query that finds many new texts
+ * indexes only the words that it could match. Those runs serve only queries for similar words.
  */
 
 import { LRUCache } from 'lru-cache';
 import type { ByteKey } from '../../../common/bytes.js';
+import { NameMap } from '../../../common/map-key.js';
 import { forEachInSteps, type Steps } from '../../../common/steps.js';
+import { totalBytes } from '../../../storage/store/encoding/records.js';
 import type { IndexView, PendingKey } from '../../../storage/store/index/index-view.js';
 import { analysisMemory, memoryRun } from '../../../storage/store/index/run/builder.js';
 import type { RunView } from '../../../storage/store/index/run/run-view.js';
@@ -16,10 +22,11 @@ import { INDEX_CHANGED } from '../../../storage/store/index/segment.js';
 import type { IndexDefinition, StoredDocument } from '../../../storage/store/index/types.js';
 import type { KeyMeta } from '../../../storage/store/types.js';
 import { analyzeStored } from '../indexing/stored-content.js';
-import type { Field } from '../types.js';
+import { WordStarts } from '../language/words.js';
 import { sortInSteps } from '../work.js';
 import type { Budget } from './collector.js';
 import { compare } from './hits.js';
+import type { Needs } from './source.js';
 import { type DocumentKeys, forEachDocument } from './stored-documents.js';
 
 const KIB = 1024;
@@ -30,8 +37,8 @@ const ANALYSIS_BYTES_PER_RUN = 2 * MIB;
 const MAX_QUERY_BYTES = 16 * MIB;
 /** For the runs of all indexes on a node. */
 const CACHE_BYTES = MAX_QUERY_BYTES;
-/** A smaller run is analyzed again together with the new keys, so that a query has few runs. */
-const SMALL_RUN_BYTES = 128 * KIB;
+/** Documents up to this total size are analyzed with all their words, which takes some milliseconds. */
+const CHEAP_BYTES = 32 * KIB;
 /** What a cached run keeps of each document beyond its blocks. */
 const VERSION_BYTES = 200;
 
@@ -44,7 +51,7 @@ interface MemoryRun {
 const bytesOf = ({ view, versions }: MemoryRun): number =>
   view.run.bytes + VERSION_BYTES * versions.length;
 
-/** The runs of the latest query, for each index, shard and set of fields. */
+/** The runs of the latest query, for each index, shard, set of fields and set of words. */
 export type PendingCache = LRUCache<string, readonly MemoryRun[]>;
 
 export const newPendingCache = (): PendingCache =>
@@ -53,38 +60,63 @@ export const newPendingCache = (): PendingCache =>
     sizeCalculation: (runs) => runs.reduce((bytes, run) => bytes + bytesOf(run), 0),
   });
 
+/** A key whose size is unknown counts as large. */
+const sizeOf = ({ meta }: PendingKey): number => (meta ? totalBytes(meta) : Infinity);
+
+/** A cached run, and how it applies to one view. */
+interface Reused {
+  readonly run: MemoryRun;
+  readonly current: readonly PendingKey[];
+  readonly outdated: readonly number[];
+}
+
 /** Returns runs in which each pending key that is a document is present once. */
 export async function pendingRuns(
   view: IndexView,
   definition: IndexDefinition,
-  fields: ReadonlySet<Field>,
+  { fields, wordPrefixes }: Needs,
   budget: Budget,
   cache: PendingCache,
 ): Promise<RunView[]> {
   const ordinals = Array.from(fields, ({ ordinal }) => ordinal).sort();
-  const name = `${definition.id} ${view.buckets.first} ${ordinals}`;
+  const sharedName = `${definition.id} ${view.buckets.first} ${ordinals}`;
   if (view.pending.size === 0) {
-    cache.delete(name);
+    cache.delete(sharedName);
     return [];
   }
-  const { reused, unknown } = await budget.run(reuse(view, definition, cache.get(name) ?? []));
-  const runs = reused.map(({ run }) => run);
-  const views = reused.map(({ run, outdated }) => run.view.without(outdated));
+  const views: RunView[] = [];
   let bytes = 0;
-  const charge = (run: MemoryRun): void => {
+  const add = (run: MemoryRun, outdated: readonly number[] = []): MemoryRun => {
     bytes += bytesOf(run);
     if (bytes > MAX_QUERY_BYTES) throw INDEX_CHANGED;
     budget.charge(bytesOf(run));
+    views.push(run.view.without(outdated));
+    return run;
   };
-  runs.forEach(charge);
+  const unknown = await budget.run(possibleDocuments(view, definition));
+  let name = sharedName;
+  let words: WordStarts | null = null;
+  let reused = await budget.run(reuse(view, cache.get(name) ?? [], unknown));
+  const hasText = [...fields].some(({ type }) => type === 'TEXT');
+  if (hasText && !wordPrefixes.includes('') && !isCheap(unknown.values())) {
+    for (const { run, outdated } of reused) add(run, outdated);
+    words = new WordStarts(wordPrefixes);
+    name = `${sharedName} ${words.id}`;
+    reused = await budget.run(reuse(view, cache.get(name) ?? [], unknown));
+  }
+  const keys = [...unknown.values()];
+  // As in a binary counter, a small run is analyzed again with the new keys if that at least doubles it.
+  while (reused.length > 0) {
+    const { current } = reused.at(-1)!;
+    if (current.length > keys.length || !isCheap(current)) break;
+    keys.push(...current);
+    reused.pop();
+  }
+  const runs = reused.map(({ run, outdated }) => add(run, outdated));
   const analyze = (document: StoredDocument) =>
-    analyzeStored(definition, document, -Infinity, fields);
+    analyzeStored(definition, document, -Infinity, fields, words);
   try {
-    await buildRuns(view, budget, unknown, analyze, (run) => {
-      charge(run);
-      runs.push(run);
-      views.push(run.view);
-    });
+    await buildRuns(view, budget, keys, analyze, (run) => runs.push(add(run)));
   } finally {
     // A query that has run out of time still saves the next one some work.
     if (runs.length === 0) cache.delete(name);
@@ -93,36 +125,45 @@ export async function pendingRuns(
   return views;
 }
 
-/** Divides the pending keys into those that a cached run has in the right version, and the others. */
-function* reuse(view: IndexView, { keyType }: IndexDefinition, cached: readonly MemoryRun[]) {
-  const reused: { run: MemoryRun; current: ByteKey[]; outdated: number[] }[] = [];
-  const known = new Set<ByteKey>();
+function isCheap(keys: Iterable<PendingKey>): boolean {
+  let bytes = 0;
+  for (const key of keys) {
+    bytes += sizeOf(key);
+    if (bytes > CHEAP_BYTES) return false;
+  }
+  return true;
+}
+
+function* possibleDocuments(view: IndexView, { keyType }: IndexDefinition) {
+  const keys = new NameMap<PendingKey>();
+  yield* forEachInSteps(view.pending.values(), (pending) => {
+    if (pending.meta === undefined || pending.meta?.type === keyType)
+      keys.set(pending.key, pending);
+  });
+  return keys;
+}
+
+/** Returns the cached runs that are worth using, the largest first. Removes their keys from `unknown`. */
+function* reuse(
+  view: IndexView,
+  cached: readonly MemoryRun[],
+  unknown: NameMap<PendingKey>,
+): Steps<Reused[]> {
+  const reused: Reused[] = [];
   for (const run of cached) {
-    const current: ByteKey[] = [];
+    const current: PendingKey[] = [];
     const outdated: number[] = [];
     yield* forEachInSteps(run.versions.entries(), ([doc, { key, meta }]) => {
-      const pending = view.pending.get(key);
+      const pending = unknown.get(key);
       if (pending?.meta !== meta || view.isCleared(pending.bucket, meta.revision))
         outdated.push(doc);
-      else current.push(key);
+      else current.push(pending);
     });
     if (4 * current.length < run.versions.length) continue;
     reused.push({ run, current, outdated });
-    yield* forEachInSteps(current, (key) => known.add(key));
+    yield* forEachInSteps(current, ({ key }) => void unknown.delete(key));
   }
-  const unknown: PendingKey[] = [];
-  yield* forEachInSteps(view.pending.values(), (pending) => {
-    const mayBeDocument = pending.meta === undefined || pending.meta?.type === keyType;
-    if (mayBeDocument && !known.has(pending.key)) unknown.push(pending);
-  });
-  // As in a binary counter, a document is analyzed again only when its run at least doubles.
-  reused.sort((a, b) => b.current.length - a.current.length);
-  for (let last = reused.at(-1); last !== undefined; last = reused.at(-1)) {
-    if (last.current.length > unknown.length || last.run.view.run.bytes > SMALL_RUN_BYTES) break;
-    yield* forEachInSteps(last.current, (key) => unknown.push(view.pending.get(key)!));
-    reused.pop();
-  }
-  return { reused, unknown };
+  return reused.sort((a, b) => b.current.length - a.current.length);
 }
 
 /**

@@ -7,7 +7,7 @@ import type { Run } from '../../../storage/store/index/run/run.js';
 import type { Bitmap } from '../../../storage/store/index/run/types.js';
 import { presentTerm, stemTerm, tagTerm, wordTerm } from '../indexing/terms.js';
 import { queryTooLarge } from '../language/query-lexer.js';
-import { stemOf } from '../language/words.js';
+import { startOfStemmed, stemOf } from '../language/words.js';
 import type { Field, Pattern, Query, TextField, VectorQuery } from '../types.js';
 import { ITEM_UNITS, type Work } from '../work.js';
 import type { Budget } from './collector.js';
@@ -46,6 +46,8 @@ export interface Plan {
   readonly condition: Condition;
   /** The fields that the query names. */
   readonly fields: ReadonlySet<Field>;
+  /** Every word of a document that the query can match starts with one of these. */
+  readonly wordPrefixes: readonly ByteKey[];
   /** What BM25 treats as one term each: a word, all words with one stem, or all that match a pattern. */
   readonly scoredTerms: readonly TermSet[];
   /** The VECTOR_RANGE conditions that give their distance a name. */
@@ -60,8 +62,8 @@ export interface Plan {
 export function* planQuery(query: Query, work: Work, budget: Budget): Steps<Plan> {
   const planner = new Planner(work, budget);
   const condition = yield* planner.compile(query);
-  const { fields, scoredTerms, namedRanges } = planner;
-  return { condition, fields, scoredTerms, namedRanges };
+  const { fields, wordPrefixes, scoredTerms, namedRanges } = planner;
+  return { condition, fields, wordPrefixes, scoredTerms, namedRanges };
 }
 
 /** Whether a condition of one of these kinds adds to the scores. */
@@ -93,6 +95,7 @@ const EVERYTHING: Condition = {
 
 class Planner {
   readonly fields = new Set<Field>();
+  readonly wordPrefixes: ByteKey[] = [];
   readonly scoredTerms: TermSet[] = [];
   readonly namedRanges: VectorQuery[] = [];
   readonly #context: TermContext;
@@ -178,6 +181,7 @@ class Planner {
     const stemmed = isStemmed ? fields.filter((field) => field.isStemmed) : [];
     if (stemmed.length > 0) {
       const stem = stemOf(pattern.text);
+      this.wordPrefixes.push(startOfStemmed(stem));
       const stemOfField = (field: TextField) => ({
         term: stemTerm(field, stem),
         weight: field.weight,
@@ -212,6 +216,7 @@ class Planner {
   }
 
   #wordSet(fields: readonly TextField[], pattern: Pattern): TermSet {
+    this.wordPrefixes.push(compilePattern(pattern, this.#context.work).prefix);
     return this.#termSet(
       fields.map((field) => this.#lookup(wordTerm(field, ''), pattern, field.weight)),
     );

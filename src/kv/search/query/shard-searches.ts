@@ -210,12 +210,12 @@ export class ShardSearches {
       case 'tag-values':
         return listTags(source, schema, findTagField(schema, operation.attribute));
       case 'index-info': {
-        const runs = await source.runsWithExpired(new Set());
+        const runs = await source.runsWithExpired();
         const counts = await perform(source.budget, countDocuments(runs));
         return { ...this.#indexes.stats(state.descriptor, index.id), ...counts };
       }
       case 'index-keys': {
-        const runs = await source.runsWithExpired(new Set());
+        const runs = await source.runsWithExpired();
         const page = await perform(source.budget, listDocuments(runs, operation.limit));
         return { keys: page.keys, nextBucket: page.isComplete ? null : buckets.first };
       }

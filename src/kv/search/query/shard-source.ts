@@ -24,12 +24,12 @@ import {
   MAX_CONTENT_BYTES,
   readContent,
 } from '../indexing/stored-content.js';
-import type { DocumentContent, Field } from '../types.js';
+import type { DocumentContent } from '../types.js';
 import { filterBetween } from './column-filters.js';
 import { intersect, isEmpty, subtract, unite } from './doc-sets.js';
 import { buildRuns, type PendingCache, pendingRuns } from './pending-runs.js';
 import type { SearchBudget } from './search-budget.js';
-import type { IndexSource } from './source.js';
+import type { IndexSource, Needs } from './source.js';
 import { forEachDocument } from './stored-documents.js';
 import { perform, type Task, wait } from './task.js';
 
@@ -40,6 +40,8 @@ const CONTENT_TOO_LARGE = new RkvError(
   'REPLY_TOO_LARGE',
   `a document in the result exceeds ${MAX_CONTENT_BYTES} bytes or ${MAX_REPLY_ELEMENTS} fields; use RETURN or NOCONTENT`,
 );
+
+const NO_FIELDS: Needs = { fields: new Set(), wordPrefixes: [] };
 
 export class ShardIndexSource implements IndexSource {
   readonly budget: SearchBudget;
@@ -73,13 +75,13 @@ export class ShardIndexSource implements IndexSource {
   }
 
   /** Like `runs`, but expired keys stay until they are purged, as for DBSIZE. */
-  async runsWithExpired(fields: ReadonlySet<Field>): Promise<RunView[]> {
+  async runsWithExpired(needs: Needs = NO_FIELDS): Promise<RunView[]> {
     const pause = () => this.budget.checkpoint();
     const stored = await this.#view.runs(timeSliced(this.#clock, SLICE_MS.search, pause));
     const pending = await pendingRuns(
       this.#view,
       this.#definition,
-      fields,
+      needs,
       this.budget,
       this.#cache,
     );
@@ -87,13 +89,13 @@ export class ShardIndexSource implements IndexSource {
   }
 
   /** A hash with an expired field is analyzed again without it, into one more run. */
-  async runs(fields: ReadonlySet<Field>): Promise<RunView[]> {
+  async runs(needs: Needs): Promise<RunView[]> {
     const { budget } = this;
     const logTime = this.#logTime;
     const until = Math.max(logTime, this.#undecidedUntil);
     const runs: RunView[] = [];
     const partlyExpired: DocumentRef[] = [];
-    for (const view of await this.runsWithExpired(fields)) {
+    for (const view of await this.runsWithExpired(needs)) {
       const { run } = view;
       const isDue =
         run.minOf(SYSTEM_COLUMNS.expiresAt) <= until ||
@@ -103,7 +105,7 @@ export class ShardIndexSource implements IndexSource {
     if (partlyExpired.length === 0) return runs;
     const analyze = async (document: StoredDocument) => {
       if (await hasOnlyExpiredFields(document, logTime)) return null;
-      return analyzeStored(this.#definition, document, logTime, fields);
+      return analyzeStored(this.#definition, document, logTime, needs.fields);
     };
     await buildRuns(this.#view, budget, partlyExpired, analyze, ({ view }) => {
       budget.charge(view.run.bytes);

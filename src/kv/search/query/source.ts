@@ -8,15 +8,18 @@ import type { Bitmap, DocumentRef } from '../../../storage/store/index/run/types
 import type { DocumentContent, Field } from '../types.js';
 import type { Budget } from './collector.js';
 
+/** What a query reads of an index. The runs of pending keys may lack everything else. */
+export interface Needs {
+  readonly fields: ReadonlySet<Field>;
+  /** See `Plan.wordPrefixes`. */
+  readonly wordPrefixes: readonly ByteKey[];
+}
+
 /** One index in one shard, at one instant. */
 export interface IndexSource {
   readonly budget: Budget;
-  /**
-   * Each document that exists and has not expired is live in exactly one of the runs.
-   *
-   * @param fields - The runs may lack the terms and columns of all others.
-   */
-  runs(fields: ReadonlySet<Field>): Promise<readonly RunView[]>;
+  /** Each document that exists and has not expired is live in exactly one of the runs. */
+  runs(needs: Needs): Promise<readonly RunView[]>;
   /** Throws if one of the matches may have expired, and the query must run again to find out. */
   checkExpiry(run: Run, matches: Bitmap): void;
   /** See `Matches.read`. */

@@ -161,6 +161,11 @@ describe('text', () => {
     expect(await keysOf(index, query, options)).toBe(keys);
   });
 
+  it('finds a word whose stem starts differently', async () => {
+    const forms = indexOf('SCHEMA f TEXT', { a: hash({ f: 'slowly dying' }) });
+    expect(await keysOf(forms, 'dies')).toBe('a');
+  });
+
   it("uses the index's own stop words", async () => {
     const custom = indexOf('STOPWORDS 1 Fox SCHEMA f TEXT', { a: hash({ f: 'the fox' }) });
     expect([await keysOf(custom, 'the'), await keysOf(custom, 'fox')]).toEqual(['a', '']);
