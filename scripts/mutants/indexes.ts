@@ -258,7 +258,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replace: 'countBits(docs)',
       },
     ],
-    caughtBy: [{ file: 'test/kv/search/query/execute.test.ts', test: 'scores with BM25' }],
+    caughtBy: scenario('not by deleted ones'),
   },
   {
     name: 'index: a page ignores the keys of its ties',
@@ -269,7 +269,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
     ],
-    caughtBy: [{ file: 'test/kv/search/query/pager.test.ts', test: 'a sort of all' }],
+    caughtBy: scenario('counts and pages the pending keys'),
   },
   {
     name: 'index: a page is accepted after writes have moved it',
@@ -280,7 +280,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replace: 'if ((isFound || hasContent) && (hasContent ||',
       },
     ],
-    caughtBy: [{ file: 'test/kv/search/query/pager.test.ts', test: 'between two rounds' }],
+    caughtBy: scenario('writes have moved'),
   },
   {
     name: 'index: a shard accepts an outdated catalog',

@@ -4,6 +4,7 @@
  */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CatalogCache } from '../../../src/cluster/search/catalog-cache.js';
+import { IndexReader } from '../../../src/cluster/search/index-reader.js';
 import { fromByteKey } from '../../../src/common/bytes.js';
 import { groupId, META_GROUP } from '../../../src/shard/ids.js';
 import { INDEX_TABLES, sealRecord, tableOf } from '../../../src/storage/store/index/encoding.js';
@@ -562,6 +563,20 @@ it('finds each word among more pending texts than a query analyzes in full', asy
   await audit();
 });
 
+it('ranks by the documents that exist, and not by deleted ones', async () => {
+  const { create, write, startQuery, audit } = await open();
+  const search = searchAll({ text: 'fox|owl', matches: () => true });
+  const best = async () => ((await startQuery('orders', search)()) as Plain[])[1];
+  await write(MANY.map((key, i) => `HSET ${key} text ${i < 22 ? 'fox' : 'owl'}`));
+  await create();
+  await audit();
+  // The rarer word wins.
+  expect(await best()).toBe(MANY[22]);
+  await write([`DEL ${MANY.slice(0, 6).join(' ')}`]);
+  expect(await best()).toBe(MANY[6]);
+  await audit();
+});
+
 describe('a broad query', () => {
   const KEYS = Array.from({ length: 600 }, (_, i) => `order:${i}`);
   const ORDERINGS = [[], ['SORTBY', 'n'], ['SORTBY', 'n', 'DESC']];
@@ -574,11 +589,25 @@ describe('a broad query', () => {
     await context.write(KEYS.map((key, i) => `HSET ${key} ${fieldsOf(i)}`));
     await context.create();
 
-    async function query(filter: Filter, options: readonly string[], limit: number, offset = 0) {
-      const args = [filter.text, ...options, 'LIMIT', offset, limit, 'NOCONTENT', 'DIALECT', 2];
-      const search = { ...searchAll(filter), args, offset, limit, hasContent: false };
-      return (await context.startQuery('orders', search)()) as Plain[];
+    function startPage(
+      filter: Filter,
+      options: readonly string[],
+      limit: number,
+      offset = 0,
+      hasContent = false,
+    ) {
+      const rest = [...(hasContent ? [] : ['NOCONTENT']), 'DIALECT', 2];
+      const args = [filter.text, ...options, 'LIMIT', offset, limit, ...rest];
+      return context.startQuery('orders', {
+        ...searchAll(filter),
+        args,
+        offset,
+        limit,
+        hasContent,
+      });
     }
+    const query = async (...page: Parameters<typeof startPage>) =>
+      (await startPage(...page)()) as Plain[];
 
     /** Compares pages with the list of all matches, and returns their number. */
     async function compare(filter: Filter): Promise<Plain> {
@@ -594,7 +623,7 @@ describe('a broad query', () => {
       return total!;
     }
     const compareBoth = async () => [await compare(EVERYTHING), await compare(hasTag('red'))];
-    return { ...context, query, compareBoth };
+    return { ...context, startPage, query, compareBoth };
   }
 
   it('has the same pages after a merge and a split', async () => {
@@ -608,6 +637,31 @@ describe('a broad query', () => {
     scenario.cluster.placements.children++;
     await scenario.converge();
     expect(await compareBoth()).toEqual([600, 200]);
+    await audit();
+  });
+
+  it('finds a page again that writes have moved since it was located', async () => {
+    const { scenario, write, startPage, audit } = await openWithOrders();
+    const sorted = KEYS.toSorted();
+    const { readAll } = IndexReader.prototype;
+    let resume: (() => void) | undefined;
+    const spy = vi.spyOn(IndexReader.prototype, 'readAll');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(async function (this: IndexReader, ...args) {
+      const parts = await readAll.apply(this, args);
+      const isLocated = typeof parts !== 'string' && resume === undefined;
+      if (isLocated)
+        await new Promise<void>((resolve) => {
+          resume = resolve;
+        });
+      return parts;
+    });
+    const awaitPage = startPage(EVERYTHING, [], 3, 150, true);
+    await scenario.until('the page has been located', () => resume !== undefined);
+    await write([`DEL ${sorted.slice(0, 20).join(' ')}`]);
+    scenario.node(1).running?.process.schedule(0, 'held round', () => resume?.());
+    const page = (await awaitPage()) as Plain[];
+    expect(page.filter((item) => !Array.isArray(item))).toEqual([580, ...sorted.slice(170, 173)]);
     await audit();
   });
 

@@ -11,6 +11,7 @@
 
 import { LRUCache } from 'lru-cache';
 import type { ByteKey } from '../../../common/bytes.js';
+import { type Clock, pollUntil } from '../../../common/clock.js';
 import { NameMap } from '../../../common/map-key.js';
 import { forEachInSteps, type Steps } from '../../../common/steps.js';
 import { totalBytes } from '../../../storage/store/encoding/records.js';
@@ -39,6 +40,9 @@ const MAX_QUERY_BYTES = 16 * MIB;
 const CACHE_BYTES = MAX_QUERY_BYTES;
 /** Documents up to this total size are analyzed with all their words, which takes some milliseconds. */
 const CHEAP_BYTES = 32 * KIB;
+/** How long a query waits for another one's analysis, which may be queued behind slow queries. */
+const MAX_WAIT_MS = 500;
+const POLL_MS = 2;
 /** What a cached run keeps of each document beyond its blocks. */
 const VERSION_BYTES = 200;
 
@@ -51,14 +55,31 @@ interface MemoryRun {
 const bytesOf = ({ view, versions }: MemoryRun): number =>
   view.run.bytes + VERSION_BYTES * versions.length;
 
-/** The runs of the latest query, for each index, shard, set of fields and set of words. */
-export type PendingCache = LRUCache<string, readonly MemoryRun[]>;
-
-export const newPendingCache = (): PendingCache =>
-  new LRUCache({
+/** What the queries of a node share. Runs are named by their index, shard, fields and words. */
+export class PendingCache {
+  /** The runs of the latest query. */
+  readonly runs = new LRUCache<string, readonly MemoryRun[]>({
     maxSize: CACHE_BYTES,
     sizeCalculation: (runs) => runs.reduce((bytes, run) => bytes + bytesOf(run), 0),
   });
+  readonly #clock: Clock;
+  readonly #building = new Set<string>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Lets one query at a time add to the runs of a name. Otherwise all queries that arrive while the first
+   * one analyzes a backlog would do the same, and slow each other down.
+   */
+  async inTurn(name: string, build: () => Promise<void>): Promise<void> {
+    const isFree = () => !this.#building.has(name);
+    if (!(await pollUntil(this.#clock, isFree, MAX_WAIT_MS, POLL_MS))) return build();
+    this.#building.add(name);
+    await build().finally(() => this.#building.delete(name));
+  }
+}
 
 /** A key whose size is unknown counts as large. */
 const sizeOf = ({ meta }: PendingKey): number => (meta ? totalBytes(meta) : Infinity);
@@ -81,7 +102,7 @@ export async function pendingRuns(
   const ordinals = Array.from(fields, ({ ordinal }) => ordinal).sort();
   const sharedName = `${definition.id} ${view.buckets.first} ${ordinals}`;
   if (view.pending.size === 0) {
-    cache.delete(sharedName);
+    cache.runs.delete(sharedName);
     return [];
   }
   const views: RunView[] = [];
@@ -94,33 +115,36 @@ export async function pendingRuns(
     return run;
   };
   const unknown = await budget.run(possibleDocuments(view, definition));
-  let name = sharedName;
-  let words: WordStarts | null = null;
-  let reused = await budget.run(reuse(view, cache.get(name) ?? [], unknown));
-  const hasText = [...fields].some(({ type }) => type === 'TEXT');
-  if (hasText && !wordPrefixes.includes('') && !isCheap(unknown.values())) {
-    for (const { run, outdated } of reused) add(run, outdated);
-    words = new WordStarts(wordPrefixes);
-    name = `${sharedName} ${words.id}`;
-    reused = await budget.run(reuse(view, cache.get(name) ?? [], unknown));
+  const reuseRuns = (name: string) => budget.run(reuse(view, cache.runs.get(name) ?? [], unknown));
+
+  async function addRest(name: string, reused: Reused[], words: WordStarts | null): Promise<void> {
+    const keys = [...unknown.values()];
+    // As in a binary counter, a small run is analyzed again with the new keys if that at least doubles it.
+    while (reused.length > 0) {
+      const { current } = reused.at(-1)!;
+      if (current.length > keys.length || !isCheap(current)) break;
+      keys.push(...current);
+      reused.pop();
+    }
+    const runs = reused.map(({ run, outdated }) => add(run, outdated));
+    const analyze = (document: StoredDocument) =>
+      analyzeStored(definition, document, -Infinity, fields, words);
+    try {
+      await buildRuns(view, budget, keys, analyze, (run) => runs.push(add(run)));
+    } finally {
+      // A query that has run out of time still saves the next one some work.
+      if (runs.length === 0) cache.runs.delete(name);
+      else cache.runs.set(name, runs);
+    }
   }
-  const keys = [...unknown.values()];
-  // As in a binary counter, a small run is analyzed again with the new keys if that at least doubles it.
-  while (reused.length > 0) {
-    const { current } = reused.at(-1)!;
-    if (current.length > keys.length || !isCheap(current)) break;
-    keys.push(...current);
-    reused.pop();
-  }
-  const runs = reused.map(({ run, outdated }) => add(run, outdated));
-  const analyze = (document: StoredDocument) =>
-    analyzeStored(definition, document, -Infinity, fields, words);
-  try {
-    await buildRuns(view, budget, keys, analyze, (run) => runs.push(add(run)));
-  } finally {
-    // A query that has run out of time still saves the next one some work.
-    if (runs.length === 0) cache.delete(name);
-    else cache.set(name, runs);
+
+  const shared = await reuseRuns(sharedName);
+  if (isCheap(unknown.values())) await addRest(sharedName, shared, null);
+  else {
+    for (const { run, outdated } of shared) add(run, outdated);
+    const words = new WordStarts(wordPrefixes);
+    const name = `${sharedName} ${words.id}`;
+    await cache.inTurn(name, async () => addRest(name, await reuseRuns(name), words));
   }
   return views;
 }

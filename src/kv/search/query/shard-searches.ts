@@ -38,7 +38,7 @@ import { readStatistics } from './collect.js';
 import { executeSearch } from './execute.js';
 import { countDocuments, listDocuments } from './inventory.js';
 import { findOpenTransactions, includeOutcomes } from './open-transactions.js';
-import { newPendingCache } from './pending-runs.js';
+import { PendingCache } from './pending-runs.js';
 import type { SearchBudget } from './search-budget.js';
 import type { SearchScheduler } from './search-scheduler.js';
 import { LOG_TIME_BEHIND, ShardIndexSource } from './shard-source.js';
@@ -77,7 +77,7 @@ export class ShardSearches {
   readonly #indexes: IndexStore;
   readonly #clock: Clock;
   readonly #scheduler: SearchScheduler;
-  readonly #pendingCache = newPendingCache();
+  readonly #pendingCache: PendingCache;
   readonly #onBug: (error: unknown) => void;
 
   /** @param onBug - Called with an unexpected error, which fails only its own query. */
@@ -90,6 +90,7 @@ export class ShardSearches {
     this.#indexes = indexes;
     this.#clock = clock;
     this.#scheduler = scheduler;
+    this.#pendingCache = new PendingCache(clock);
     this.#onBug = onBug;
   }
 
