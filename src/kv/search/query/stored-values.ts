@@ -6,7 +6,7 @@ import { SHORT_STEPS } from '../../handler/budget.js';
 import { CommandError } from '../../handler/errors.js';
 import { JsonNode, type Meter } from '../../json/node.js';
 import { type JsonPath, parsePath } from '../../json/path.js';
-import { BACKSLASH, isOpening, QUOTE } from '../../json/scan.js';
+import { isOpening, QUOTE } from '../../json/scan.js';
 import { select } from '../../json/select.js';
 import { pathsOf } from '../indexing/field-values.js';
 import {
@@ -14,10 +14,10 @@ import {
   JsonScanner,
   type ScannedPath,
   type Span,
-  unquote,
+  unquoteInSteps,
 } from '../indexing/json-values.js';
 import type { DocumentContent, Schema } from '../types.js';
-import { UNITS_PER_STEP, type Work } from '../work.js';
+import type { Work } from '../work.js';
 
 export type ValueLocation =
   | { readonly kind: 'hash-field'; readonly field: ByteKey }
@@ -90,7 +90,7 @@ export function* readStored(
   } else return { bytes: text };
   if (span === undefined) return undefined;
   const { start, end } = span;
-  if (text[start] === QUOTE) return { bytes: yield* unquoteInSteps(text, span) };
+  if (text[start] === QUOTE) return { bytes: fromByteKey(yield* unquoteInSteps(text, span)) };
   if (isOpening(text[start])) return { bytes: text.subarray(start, end) };
   const scalar = text.toString('latin1', start, end);
   if (scalar === 'null') return undefined;
@@ -100,20 +100,4 @@ export function* readStored(
     bytes: fromByteKey(scalar.endsWith('.0') ? scalar.slice(0, -2) : scalar),
     isNumber: true,
   };
-}
-
-const LETTER_U = 0x75;
-
-function* unquoteInSteps(text: Buffer, span: Span): Steps<Uint8Array> {
-  const content = text.subarray(span.start + 1, span.end - 1);
-  if (!content.includes(BACKSLASH)) return content;
-  const pieces: Buffer[] = [];
-  for (let start = 0, end = 0; start < content.length; start = end) {
-    if (start > 0) yield;
-    // A piece must not end within an escape, such as `\n` or `\u0001`.
-    while (end < content.length && end - start < UNITS_PER_STEP)
-      end += content[end] !== BACKSLASH ? 1 : content[end + 1] === LETTER_U ? 6 : 2;
-    pieces.push(fromByteKey(unquote(content, { start: start - 1, end: end + 1 })));
-  }
-  return Buffer.concat(pieces);
 }
