@@ -28,7 +28,7 @@ import { findTagField, tagValuesReply } from '../../kv/search/aggregate/tag-valu
 import { schemaOf } from '../../kv/search/language/definition.js';
 import type { Dialect } from '../../kv/search/language/query-lexer.js';
 import { withDialect } from '../../kv/search/language/search-args.js';
-import type { Schema } from '../../kv/search/types.js';
+import type { Schema, TextStatistics } from '../../kv/search/types.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import type { Routing } from '../router/routing-table.js';
 import {
@@ -57,6 +57,11 @@ interface Deps extends Omit<CursorDeps, 'clock'> {
 
 /** Sends a command that has been checked to the shards. */
 type Query = (settings: ReadSettings) => Promise<Reply | Restart>;
+
+/** Receives the statistics for the scores, once they have been read. */
+interface Scoring {
+  statistics: TextStatistics | null;
+}
 
 /** What all shards together return for one page of a cursor. */
 const MAX_PAGE_ROWS = 16_384;
@@ -166,6 +171,8 @@ export class Aggregations {
   #fetcher(index: IndexDefinition, plan: Aggregation, args: Args, seed: number): Fetch {
     const { routing } = this.#deps;
     let position: PagePosition = { after: null, rows: 0 };
+    // Any write changes the statistics. With new ones, rows would move across the end of the last page.
+    const scoring: Scoring = { statistics: null };
     let pageRows = Math.min(plan.cursor!.count, MAX_PAGE_ROWS);
     function* merge(parts: readonly AggregatePart[], meter: Meter): Steps<Batch> {
       const { rows, next } = isPageable(plan)
@@ -185,7 +192,15 @@ export class Aggregations {
         maxBytes: Math.ceil(MAX_PAGE_BYTES / shards),
       };
       const options = { seed, page: isPageable(plan) ? page : null };
-      return this.#gather({ index, catalogRevision }, plan, args, options, settings, merge);
+      return this.#gather(
+        { index, catalogRevision },
+        plan,
+        args,
+        options,
+        settings,
+        merge,
+        scoring,
+      );
     };
   }
 
@@ -219,6 +234,7 @@ export class Aggregations {
     options: ShardOptions,
     given: ReadSettings,
     merge: (parts: readonly AggregatePart[], meter: Meter) => Steps<Result>,
+    scoring: Scoring = { statistics: null },
   ): Promise<Result | Restart> {
     const { mergeStep, query, searchArgs } = plan;
     const settings = withTimeout(given, plan.timeoutMs, this.#deps.routing.clock.monotonic());
@@ -229,10 +245,19 @@ export class Aggregations {
       Math.min(rows, options.page?.maxRows ?? rows),
       settings,
       async (meter) => {
-        const statistics = needsScores(plan)
-          ? await readStatistics(this.#deps, { ...request, args: searchArgs }, query, settings)
-          : null;
-        if (isRestart(statistics)) return statistics;
+        if (needsScores(plan) && scoring.statistics === null) {
+          const search = { ...request, args: searchArgs };
+          const read = await readStatistics(
+            this.#deps,
+            search,
+            query,
+            settings,
+            options.page !== null,
+          );
+          if (isRestart(read)) return read;
+          scoring.statistics = read;
+        }
+        const { statistics } = scoring;
         const parts = await this.#deps.reader.readAll<OperationOf<'aggregate'>>(
           (buckets) => ({ ...request, ...options, kind: 'aggregate', buckets, args, statistics }),
           settings,

@@ -288,6 +288,8 @@ function* takeBatch(cursor: Cursor, count: number): Steps<Batch> {
     () => undefined,
   );
   const rows = before - cursor.rows;
+  // A large chunk that has been read would otherwise keep the cursor from fetching more.
+  if (cursor.rows === 0) [cursor.chunks.length, cursor.reader] = [0, null];
   return { chunks, rows, isLast: rows < count && cursor.rows === 0 && cursor.fetch === null };
 }
 

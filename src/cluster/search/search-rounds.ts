@@ -40,14 +40,17 @@ function resultBytes({ hits }: SearchResult): number {
 /**
  * Sums the shards' statistics for the scores of a query. Returns null if each shard can use its own,
  * because it is the only one, or the query has no words.
+ *
+ * @param isReused - Reads them even from a single shard, for a caller that needs the same scores later.
  */
 export async function readStatistics(
   { reader, routing }: Omit<RoundDeps, 'scheduler'>,
   request: Request,
   query: Query,
   settings: ReadSettings,
+  isReused = false,
 ): Promise<TextStatistics | null | Restart> {
-  if (routing.firstBuckets().length === 1 || !hasScoredTerms(query)) return null;
+  if ((routing.firstBuckets().length === 1 && !isReused) || !hasScoredTerms(query)) return null;
   const parts = await reader.readAll<OperationOf<'index-statistics'>>(
     (buckets) => ({ ...request, kind: 'index-statistics', buckets }),
     settings,

@@ -16,6 +16,8 @@ import {
 } from '../../../src/kv/search/aggregate/aggregate-args.js';
 import { executeAggregation } from '../../../src/kv/search/aggregate/collectors.js';
 import { createDefinition, schemaOf } from '../../../src/kv/search/language/definition.js';
+import { parseSearch } from '../../../src/kv/search/language/search-args.js';
+import { readStatistics } from '../../../src/kv/search/query/collect.js';
 import { MemoryBudget } from '../../../src/memory/budget.js';
 import { nodeId } from '../../../src/shard/ids.js';
 import { hash, MemoryIndex } from '../../kv/search/memory-index.js';
@@ -23,7 +25,7 @@ import { plain } from '../../kv/support/memory-keyspace.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 const argsOf = (line: string) => line.split(' ').map((arg) => Buffer.from(arg));
-const INDEX = createDefinition('i', argsOf('SCHEMA n NUMERIC'), '');
+const INDEX = createDefinition('i', argsOf('SCHEMA n NUMERIC text TEXT'), '');
 const TARGET = { index: INDEX, catalogRevision: 1 };
 const MIB = 1024 * 1024;
 
@@ -34,20 +36,31 @@ function setup({ size = 10, padding = '', memory = new MemoryBudget() } = {}) {
     const numbers = Array.from({ length: size }, (_, n) => n).filter((n) => n % 2 === shard);
     return new MemoryIndex(
       schema,
-      numbers.map((n) => [`k${1000 + n}`, hash({ n: `${n}`, padding })]),
+      numbers.map((n) => [
+        `k${1000 + n}`,
+        hash({ n: `${n}`, padding, text: `wool${' yarn'.repeat(n % 10)}` }),
+      ]),
     );
   });
   const state = {
-    queries: 0,
     failure: null as RkvError | 'resharded' | null,
     losesResponses: false,
   };
-  async function readAll(operation: (buckets: null) => OperationOf<'aggregate'>) {
-    state.queries++;
+  async function readAll(
+    operation: (buckets: null) => OperationOf<'aggregate' | 'index-statistics'>,
+  ) {
     if (state.failure instanceof RkvError) throw state.failure;
     const work = operation(null);
-    const part = (shard: MemoryIndex) =>
-      executeAggregation(shard, schema, parseAggregation(schema, work.args), work, null);
+    const part = (shard: MemoryIndex): Promise<unknown> =>
+      work.kind === 'aggregate'
+        ? executeAggregation(
+            shard,
+            schema,
+            parseAggregation(schema, work.args),
+            work,
+            work.statistics,
+          )
+        : readStatistics(shard, schema, parseSearch(schema, work.args));
     return state.failure ?? Promise.all(shards.map(part));
   }
   const handlers = new Map<string, (request: unknown) => unknown>();
@@ -63,7 +76,7 @@ function setup({ size = 10, padding = '', memory = new MemoryBudget() } = {}) {
       };
     };
     return new Aggregations({
-      routing: { clock, firstBuckets: () => [0, 128] },
+      routing: { clock, firstBuckets: () => [0] },
       reader: { readAll } as unknown as IndexReader,
       limits: new SearchLimits(clock, memory),
       messenger: { node: nodeId(id), define: define as Messenger['define'] },
@@ -92,7 +105,7 @@ function setup({ size = 10, padding = '', memory = new MemoryBudget() } = {}) {
     summary(
       await nodes[node]!.cursor(parseCursorCommand(argsOf(line)), indexIds, 1, settings(fields)),
     );
-  return { clock, memory, state, open, cursor };
+  return { clock, memory, shards, state, open, cursor };
 }
 
 type CursorOptions = Partial<ReadSettings> & { node?: number; indexIds?: number[] };
@@ -100,7 +113,7 @@ type CursorOptions = Partial<ReadSettings> & { node?: number; indexIds?: number[
 const BY_KEY = '* LOAD 1 @n WITHCURSOR COUNT 2';
 
 describe('a cursor', () => {
-  it.each([BY_KEY, '* SORTBY 1 @n MAX 99 WITHCURSOR COUNT 2', '* GROUPBY 1 @n WITHCURSOR COUNT 2'])(
+  it.each([BY_KEY, '* SORTBY 1 @n WITHCURSOR COUNT 2', '* GROUPBY 1 @n WITHCURSOR COUNT 2'])(
     'returns each row once through any node, and then frees its memory: %s',
     async (line) => {
       const { open, cursor, memory } = setup();
@@ -118,17 +131,32 @@ describe('a cursor', () => {
     },
   );
 
+  it('continues after a row that fills a reply by itself', async () => {
+    const { open, cursor } = setup({ size: 3, padding: 'x'.repeat(4.5 * MIB) });
+    const { id } = await open('* LOAD 2 @n padding WITHCURSOR COUNT 1');
+    for (const expected of ['1', '2']) expect((await cursor(`READ i ${id}`)).values).toBe(expected);
+    expect(await cursor(`READ i ${id}`)).toEqual({ values: '', id: 0 });
+  });
+
+  it('keeps its order by score while other documents are written', async () => {
+    const { open, cursor, shards } = setup({ size: 12 });
+    const line = 'wool ADDSCORES SORTBY 2 @__score DESC WITHCURSOR COUNT';
+    const all = (await open(`${line} 99`)).values;
+    expect(all.split(' ')).toHaveLength(12);
+    const { values, id } = await open(`${line} 2`);
+    shards.push(new MemoryIndex(schemaOf(INDEX), [['other', hash({ text: 'zebra' })]]));
+    expect(`${values} ${(await cursor(`READ i ${id} COUNT 99`)).values}`).toBe(all);
+  });
+
   it('belongs to one user and one index', async () => {
     const { open, cursor } = setup();
     const { id } = await open(BY_KEY, { user: 'ann' });
     for (const node of [0, 1]) {
-      for (const stranger of [{ user: 'bob' }, {}, { user: 'ann', indexIds: [INDEX.id + 1] }]) {
-        await expect(cursor(`READ i ${id}`, { node, ...stranger })).rejects.toThrow(
+      for (const other of [{ user: 'bob' }, {}, { user: 'ann', indexIds: [INDEX.id + 1] }]) {
+        await expect(cursor(`READ i ${id}`, { node, ...other })).rejects.toThrow(
           'Cursor not found',
         );
-        await expect(cursor(`DEL i ${id}`, { node, ...stranger })).rejects.toThrow(
-          'does not exist',
-        );
+        await expect(cursor(`DEL i ${id}`, { node, ...other })).rejects.toThrow('does not exist');
       }
     }
     expect((await cursor(`DEL i ${id}`, { node: 1, user: 'ann' })).values).toBe('OK');

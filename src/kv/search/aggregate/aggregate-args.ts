@@ -113,7 +113,7 @@ export function parseAggregation(
     timeoutMs,
     searchArgs: withDialect(searchArgs, defaultDialect),
     cursor: cursorOptions,
-    ...plan.finish(),
+    ...plan.finish(cursorOptions !== null),
   };
 }
 

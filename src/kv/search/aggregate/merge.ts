@@ -15,7 +15,7 @@ import { encodeRow, readRows } from './row-codec.js';
 import { firstInOrder, orderBy, runRowSteps } from './rows.js';
 import { type Row, rowBytes } from './values.js';
 
-export interface AggregateResult {
+interface AggregateResult {
   readonly rows: readonly Row[];
   /** How many rows there would be without the last LIMIT or MAX. */
   readonly total: number;

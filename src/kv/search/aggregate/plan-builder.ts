@@ -79,6 +79,8 @@ export class PlanBuilder {
   readonly #steps: Step[] = [];
   /** What the rows have after the steps so far, in the order of the reply. */
   #properties = new Map<ByteKey, Property>();
+  /** The score and the distances. LOAD finds every other name in the document, even if it is an alias too. */
+  readonly #fromQuery = new Map<ByteKey, Property>();
   #slots = RANK_SLOT + 1;
   /** The slot of `LOAD *` on hashes. */
   #wholeHash: number | null = null;
@@ -102,7 +104,7 @@ export class PlanBuilder {
 
   load(identifier: ByteKey, name: ByteKey): void {
     this.#checkNotGrouped();
-    const known = this.#properties.get(identifier);
+    const known = this.#fromQuery.get(identifier);
     if (!this.#properties.has(name)) this.#properties.set(name, known ?? this.#loaded(identifier));
   }
 
@@ -193,9 +195,12 @@ export class PlanBuilder {
     }
   }
 
-  finish(): Pick<Aggregation, 'inputs' | 'shardSteps' | 'mergeStep' | 'finalSteps' | 'outputs'> {
+  /** @param hasCursor - A cursor is for many rows, so its sort has no default limit. */
+  finish(
+    hasCursor: boolean,
+  ): Pick<Aggregation, 'inputs' | 'shardSteps' | 'mergeStep' | 'finalSteps' | 'outputs'> {
     const steps = this.#steps;
-    if (this.#lastSort()?.count === Infinity) this.limit(0, DEFAULT_SORTED_ROWS);
+    if (!hasCursor && this.#lastSort()?.count === Infinity) this.limit(0, DEFAULT_SORTED_ROWS);
     if (steps.every(({ kind }) => kind === 'row')) steps.push(sortStep([]));
     const index = steps.findIndex(({ kind }) => kind !== 'row');
     const outputs: Output[] = [];
@@ -234,7 +239,9 @@ export class PlanBuilder {
   }
 
   #addInput(name: ByteKey, source: Source): void {
-    this.#properties.set(name, { slot: this.#input(source), isStored: false });
+    const property = { slot: this.#input(source), isStored: false };
+    this.#properties.set(name, property);
+    this.#fromQuery.set(name, property);
   }
 
   /** A column cannot tell a JSON array from its only element, or `true` from `"true"`. */

@@ -123,6 +123,7 @@ describe('FT.AGGREGATE', () => {
     ['@price:[0 25]', [2, '', '']],
     ['@brand:{acme} LOAD 4 note AS n @price', [2, 'n heavy price 30', 'price 20']],
     ['@price:[20 20] LOAD * APPLY upper(@name) AS name', [1, 'name CART brand Acme price 20']],
+    ['@name:anvil LOAD 6 @price AS note @note AS was', [1, 'note 30 was heavy']],
     ['* LOAD * FILTER exists(@note) GROUPBY 1 @note', [1, 'note heavy']],
     [
       '* GROUPBY 1 @brand REDUCE SUM 1 @price',
