@@ -45,6 +45,7 @@ function setup({ size = 10, padding = '', memory = new MemoryBudget() } = {}) {
   const state = {
     failure: null as RkvError | 'resharded' | null,
     losesResponses: false,
+    firstBuckets: [0, 128],
   };
   async function readAll(
     operation: (buckets: null) => OperationOf<'aggregate' | 'index-statistics'>,
@@ -76,7 +77,7 @@ function setup({ size = 10, padding = '', memory = new MemoryBudget() } = {}) {
       };
     };
     return new Aggregations({
-      routing: { clock, firstBuckets: () => [0] },
+      routing: { clock, firstBuckets: () => state.firstBuckets },
       reader: { readAll } as unknown as IndexReader,
       limits: new SearchLimits(clock, memory),
       messenger: { node: nodeId(id), define: define as Messenger['define'] },
@@ -139,7 +140,9 @@ describe('a cursor', () => {
   });
 
   it('keeps its order by score while other documents are written', async () => {
-    const { open, cursor, shards } = setup({ size: 12 });
+    const { open, cursor, shards, state } = setup({ size: 12 });
+    // A single shard would otherwise use its own statistics.
+    state.firstBuckets = [0];
     const line = 'wool ADDSCORES SORTBY 2 @__score DESC WITHCURSOR COUNT';
     const all = (await open(`${line} 99`)).values;
     expect(all.split(' ')).toHaveLength(12);
