@@ -168,7 +168,7 @@ describe('a cursor', () => {
 
   it('closes when it has been idle for MAXIDLE, and after five minutes at most', async () => {
     const { open, cursor, clock, memory } = setup();
-    const { id } = await open(`${BY_KEY} MAXIDLE 100`);
+    const { id } = await open(`${BY_KEY} MAXIDLE 100.0`);
     await open(`${BY_KEY} MAXIDLE 999999999`);
     for (const expected of ['2 3', '4 5']) {
       clock.advance(99);

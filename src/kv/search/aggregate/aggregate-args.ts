@@ -254,8 +254,9 @@ function parseCursorOptions(cursor: ArgCursor): CursorOptions {
   let { count, maxIdleMs } = DEFAULT_CURSOR;
   for (;;) {
     if (cursor.accept('COUNT')) count = cursor.integer('COUNT', 1);
+    // redis-py converts from seconds, and so sends numbers such as `1500.0`.
     else if (cursor.accept('MAXIDLE'))
-      maxIdleMs = Math.min(cursor.integer('MAXIDLE', 1), DEFAULT_CURSOR.maxIdleMs);
+      maxIdleMs = Math.min(cursor.number('MAXIDLE', 1), DEFAULT_CURSOR.maxIdleMs);
     else return { count, maxIdleMs };
   }
 }
@@ -281,7 +282,7 @@ export function parseCursorCommand(args: Args): CursorCommand {
   // redis-py repeats the MAXIDLE of its cursor, which Redis does not change either.
   while (!cursor.isAtEnd) {
     if (cursor.accept('COUNT')) count = cursor.integer('COUNT') || null;
-    else if (cursor.accept('MAXIDLE')) cursor.integer('MAXIDLE');
+    else if (cursor.accept('MAXIDLE')) cursor.number('MAXIDLE');
     else throw unknownArgument(args, cursor.position);
   }
   return { kind: 'read', id, count };

@@ -8,7 +8,7 @@ import type { MemoryBudget } from '../../../memory/budget.js';
 
 const TOO_LARGE = new RkvError(
   'LIMIT',
-  `the query needs more than ${MAX_SEARCH_MEMORY_BYTES} bytes in one shard; lower LIMIT, or use RETURN`,
+  `the query needs more than ${MAX_SEARCH_MEMORY_BYTES} bytes in one shard; narrow the query, lower LIMIT, or ask for fewer fields or groups`,
 );
 
 /** A search's place in the `SearchScheduler`. */
