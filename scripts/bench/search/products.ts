@@ -155,6 +155,12 @@ export async function* timeQueries(
   }
 }
 
+/** Repeats all queries, until V8 has compiled their paths. That takes thousands of them. */
+export async function warmUp(connection: RespClient, durationMs: number): Promise<void> {
+  for (const end = performance.now() + durationMs; performance.now() < end; )
+    for (const { command } of Object.values(QUERIES)) await connection.callWithArgs(command);
+}
+
 /** Sends `count` commands in pipelines, over all connections at once. */
 export async function sendAll(
   pool: readonly RespClient[],

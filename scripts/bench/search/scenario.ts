@@ -21,6 +21,7 @@ import {
   timeCommand,
   timeQueries,
   waitForIndex,
+  warmUp,
 } from './products.js';
 
 /** Where Debian's `redis-redisearch` installs it. */
@@ -28,6 +29,7 @@ const REDISEARCH_MODULE = '/usr/lib/redis/modules/redisearch.so';
 /** It counts 44,626 matches of a word that 44,624 documents have. */
 const REDISEARCH_TOLERANCE = 0.001;
 const TIMEOUT_MS = 120_000;
+const WARM_UP_MS = 20_000;
 const LOADERS = 4;
 /** The last update restores each document, so that the totals are those of a fresh index. */
 const UPDATE_VERSIONS = [1, 2, 3, 4, 0];
@@ -113,13 +115,17 @@ async function* onRkv(context: BenchContext): AsyncGenerator<Sample> {
   const settings = settingsOf(context);
   const { count } = settings;
   const add = (id: number) => setProduct(id, count);
+  async function* queries({ pool }: Server, phase: string): AsyncGenerator<Sample> {
+    await warmUp(pool[0]!, context.quick ? 0 : WARM_UP_MS);
+    yield* timeQueries(pool[0]!, settings, phase);
+  }
   const server = await startRkv(context, 1);
   yield { workload: 'fresh: load', metrics: await load(server, count, add) };
-  yield* timeQueries(server.pool[0]!, settings, 'fresh');
+  yield* queries(server, 'fresh');
   if (isSelected(context, '8 shards')) {
     const sharded = await startRkv(context, 8);
     yield { workload: '8 shards: load', metrics: await load(sharded, count, add) };
-    yield* timeQueries(sharded.pool[0]!, settings, '8 shards');
+    yield* queries(sharded, '8 shards');
     await sharded.cluster.manage('down');
   }
   if (isSelected(context, 'updated')) {
@@ -128,7 +134,7 @@ async function* onRkv(context: BenchContext): AsyncGenerator<Sample> {
       setProduct((i * 7919) % count, count, UPDATE_VERSIONS[Math.floor(i / count)]);
     const metrics = await load(server, count, update, UPDATE_VERSIONS.length * count);
     yield { workload: 'updated: load', metrics };
-    yield* timeQueries(server.pool[0]!, settings, 'updated');
+    yield* queries(server, 'updated');
   }
   yield* nearestNeighbors(context, server);
   yield* contention(context, server);
