@@ -19,7 +19,7 @@ import {
   type RoutedResponse,
   type Router,
 } from '../cluster/router/types.js';
-import type { WriteCredits } from '../cluster/search/write-credits.js';
+import type { Cost, WriteCredits } from '../cluster/search/write-credits.js';
 import { toByteKey } from '../common/bytes.js';
 import type { Clock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
@@ -43,12 +43,6 @@ const BEHIND = new RkvError(
   'an index on these keys cannot keep up with the writes; retry after a delay',
 );
 
-/** What a write must spend, from the credit of each of the indexes. */
-interface Cost {
-  readonly indexIds: readonly IndexId[];
-  readonly bytes: number;
-}
-
 interface HeldWrite extends Cost {
   readonly routed: Routed;
   readonly done: (response: RoutedResponse) => void;
@@ -57,7 +51,10 @@ interface HeldWrite extends Cost {
   readonly tag: number;
 }
 
-export type GateCredits = Pick<WriteCredits, 'isCalm' | 'limitedIndexes' | 'trySpend' | 'onGrant'>;
+export type GateCredits = Pick<
+  WriteCredits,
+  'isCalm' | 'limitedIndexes' | 'trySpend' | 'onAnswered' | 'onGrant'
+>;
 
 export class IndexGate implements Router {
   readonly #clock: Clock;
@@ -94,8 +91,8 @@ export class IndexGate implements Router {
     }
     const cost = this.#costOf(work);
     const previous = requestId === null ? undefined : this.#lastOfSession.get(requestId.session);
-    if (previous === undefined && this.#credits.trySpend(cost.indexIds, cost.bytes, false))
-      this.#next.execute(routed, done);
+    if (previous === undefined && this.#credits.trySpend(cost, false))
+      this.#pass(routed, cost, done);
     else if (this.#held.size >= MAX_HELD_WRITES) this.#refuse(done);
     else {
       const lastTag = Math.max(this.#lastTags.get(requester) ?? 0, previous?.tag ?? 0);
@@ -125,11 +122,11 @@ export class IndexGate implements Router {
   #release(now: MonoMs): void {
     const blockedSessions = new Set<string>();
     for (const write of [...this.#held].sort((a, b) => a.tag - b.tag)) {
-      const { routed, done, heldAt, indexIds, bytes } = write;
+      const { routed, done, heldAt } = write;
       const session = routed.requestId?.session;
       if (session !== undefined && blockedSessions.has(session)) continue;
       const isOverdue = !isPatient(routed.requester) && now >= (heldAt + routed.deadline) / 2;
-      const mayPass = this.#credits.trySpend(indexIds, bytes, isOverdue);
+      const mayPass = this.#credits.trySpend(write, isOverdue);
       if (!mayPass && !isOverdue) {
         if (session !== undefined) blockedSessions.add(session);
         continue;
@@ -139,9 +136,16 @@ export class IndexGate implements Router {
         this.#lastOfSession.delete(session);
       if (!isOverdue) this.#currentTag = Math.max(this.#currentTag, write.tag);
       routed.deadline = deadlineAfter(routed, { reason: 'back-pressure', waitedMs: now - heldAt });
-      if (mayPass) this.#next.execute(routed, done);
+      if (mayPass) this.#pass(routed, write, done);
       else this.#refuse(done);
     }
+  }
+
+  #pass(routed: Routed, cost: Cost, done: HeldWrite['done']): void {
+    this.#next.execute(routed, (response) => {
+      this.#credits.onAnswered(cost);
+      done(response);
+    });
   }
 
   #refuse(done: HeldWrite['done']): void {

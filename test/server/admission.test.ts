@@ -60,7 +60,13 @@ class Model {
     logger: { warn: this.warn },
     metrics: this.metrics,
     memory: new MemoryBudget(16 * 1024 ** 2),
-    writeCredits: { isCalm: true, limitedIndexes: [], trySpend: () => true, onGrant: null },
+    writeCredits: {
+      isCalm: true,
+      limitedIndexes: [],
+      trySpend: () => true,
+      onAnswered: () => undefined,
+      onGrant: null,
+    },
   });
 
   send(patienceMs: number, next?: () => void): void {

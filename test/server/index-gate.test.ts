@@ -136,15 +136,35 @@ describe('writes to the keys of an index', () => {
   });
 
   it("pass another connection's bulk load", () => {
-    const { sent, send, stayAt } = createCluster();
+    const { inFlight, sent, send, stayAt } = createCluster();
     stayAt(2 * LIMIT, 100);
     const requester = { hasLeft: false, isPatient: true };
     for (let i = 0; i < 500; i++) send(`hset doc:${i} f ${TEXT}`, { requester });
     stayAt(LIMIT - 1, 100);
-    expect(sent).toEqual(['hset doc:0', 'hset doc:1', 'hset doc:2', 'hset doc:3']);
+    expect(sent).toEqual(['hset doc:0']);
     send('hset doc:checkout f v');
+    inFlight[0]!(1);
     stayAt(LIMIT - 1, 100);
-    expect(sent[4]).toBe('hset doc:checkout');
+    expect(sent[1]).toBe('hset doc:checkout');
+  });
+
+  it('do not get the room of those in flight, unless these are stuck', () => {
+    const { sent, send, stayAt } = createCluster();
+    stayAt(2 * LIMIT, 100);
+    for (let i = 0; i < 300; i++) send(`hset doc:${i} f ${TEXT}`);
+    stayAt(0.6 * LIMIT, 900);
+    expect(sent).toHaveLength(4);
+    stayAt(0.6 * LIMIT, 300);
+    expect(sent).toHaveLength(8);
+  });
+
+  it('wait as soon as the backlog is too large, even in the middle of a step', () => {
+    const { clock, nodes, sent, send } = createCluster();
+    nodes[0].step(LIMIT / 2);
+    nodes[0].backlog.bytes = 2 * LIMIT;
+    clock.advance(25);
+    send('hset doc:1 f v');
+    expect(sent).toEqual([]);
   });
 
   it("ignore a follower's backlog", () => {

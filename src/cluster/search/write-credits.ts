@@ -25,6 +25,8 @@ const GRANT_LIFETIME_MS = 1000;
 const CALM_MS = 1000;
 /** An indexer that has not reduced an excessive backlog for this long is stuck. */
 const STUCK_MS = 5000;
+/** A write that takes longer probably waits for a lock or a quorum, and must not keep the credit from others. */
+const MAX_IN_FLIGHT_MS = 1000;
 /** How far writes that cannot wait any longer may raise the backlog, as a multiple of its limit. */
 const OVERDRAFT_RATIO = 32;
 
@@ -41,6 +43,12 @@ interface Grant {
   readonly credits: readonly Credit[];
 }
 
+/** What a write must spend, from the credit of each of the indexes. */
+export interface Cost {
+  readonly indexIds: readonly IndexId[];
+  readonly bytes: number;
+}
+
 /** An index for which this node grants credit. */
 interface LimitedIndex {
   /** When the backlog was last above half of its limit. */
@@ -48,6 +56,8 @@ interface LimitedIndex {
   progressAt: number;
   indexedKeys: number;
 }
+
+type Backlog = Pick<IndexStore['backlogs'][number], 'bytes' | 'indexedKeys'>;
 
 export interface WriteCreditsDeps {
   readonly clock: Clock;
@@ -66,8 +76,13 @@ export class WriteCredits {
   readonly #deps: WriteCreditsDeps;
   readonly #sendGrant: RemoteCall<Grant, null>;
   readonly #limited = new Map<IndexId, LimitedIndex>();
-  /** Set while this node's last grant lists an index. */
+  /** Set while this node has a backlog to watch. One step of the indexer can take a second. */
   #timer: Timer | null = null;
+  #stepAt = 0;
+  /** Whether this node's last grant has listed an index. */
+  #isGranting = false;
+  /** The writes that have spent credit and are not answered yet, and when they did. */
+  readonly #inFlight = new Map<Cost, number>();
   /** What is left of each node's last grant, oldest first. */
   #received: (Credit & { readonly node: NodeId; readonly endsAt: number })[] = [];
 
@@ -76,11 +91,15 @@ export class WriteCredits {
     this.#sendGrant = deps.messenger.define('writeCredits', 'json', ({ node, credits }: Grant) => {
       const endsAt = deps.clock.monotonic() + GRANT_LIFETIME_MS;
       this.#received = this.#received.filter((credit) => credit.node !== node);
-      for (const credit of credits) this.#received.push({ ...credit, node, endsAt });
+      for (const credit of credits) {
+        const bytes = credit.bytes - this.#bytesInFlight(credit.indexId);
+        this.#received.push({ ...credit, bytes, node, endsAt });
+      }
       this.onGrant?.();
       return null;
     });
     deps.indexes.onStep(() => {
+      this.#stepAt = deps.clock.monotonic();
       if (this.#timer === null) this.#grant();
     });
   }
@@ -98,15 +117,33 @@ export class WriteCredits {
 
   /**
    * Spends the credit of all of the indexes, or of none. Any credit admits a write of any size, or a
-   * large one would never pass.
+   * large one would never pass. After a success, call `onAnswered` with the same object.
    */
-  trySpend(indexIds: readonly IndexId[], bytes: number, mayOverdraw: boolean): boolean {
+  trySpend(cost: Cost, mayOverdraw: boolean): boolean {
+    const { indexIds, bytes } = cost;
     const credits = this.#credits();
     for (const { indexId, bytes: left, overdraftBytes } of credits)
       if (left + (mayOverdraw ? overdraftBytes : 0) <= 0 && indexIds.includes(indexId))
         return false;
     for (const credit of credits) if (indexIds.includes(credit.indexId)) credit.bytes -= bytes;
+    if (indexIds.length > 0) this.#inFlight.set(cost, this.#deps.clock.monotonic());
     return true;
+  }
+
+  onAnswered(cost: Cost): void {
+    this.#inFlight.delete(cost);
+  }
+
+  /**
+   * A backlog lacks the writes that are still on their way. If those take 200 ms, eight grants would
+   * otherwise hand out the same room.
+   */
+  #bytesInFlight(indexId: IndexId): number {
+    const since = this.#deps.clock.monotonic() - MAX_IN_FLIGHT_MS;
+    let sum = 0;
+    for (const [{ indexIds, bytes }, spentAt] of this.#inFlight)
+      if (spentAt > since && indexIds.includes(indexId)) sum += bytes;
+    return sum;
   }
 
   #credits(): readonly Credit[] {
@@ -117,18 +154,24 @@ export class WriteCredits {
 
   #grant(): void {
     const { clock, messenger, livePeers } = this.#deps;
-    const credits = this.#computeCredits();
-    if (credits.length === 0 && this.#timer === null) return;
-    this.#timer = credits.length === 0 ? null : clock.after(GRANT_INTERVAL_MS, () => this.#grant());
+    const backlogs = this.#ledBacklogs();
+    const credits = this.#computeCredits(backlogs);
+    const mayGrow = [...backlogs].some(([id, { bytes }]) => bytes > 0 && !this.#limited.has(id));
+    const isWatching =
+      credits.length > 0 || (mayGrow && clock.monotonic() < this.#stepAt + STUCK_MS);
+    this.#timer = isWatching
+      ? clock.after(GRANT_INTERVAL_MS, () => this.#grant(), { unref: true })
+      : null;
+    if (credits.length === 0 && !this.#isGranting) return;
+    this.#isGranting = credits.length > 0;
     const { node } = messenger;
     for (const to of [node, ...livePeers()])
       void this.#sendGrant(to, { node, credits }, GRANT_LIFETIME_MS);
   }
 
-  #computeCredits(): Credit[] {
+  #computeCredits(backlogs: ReadonlyMap<IndexId, Backlog>): Credit[] {
     const now = this.#deps.clock.monotonic();
     const limit = this.#deps.indexes.limits.delayWritesBytes;
-    const backlogs = this.#ledBacklogs();
     for (const indexId of this.#limited.keys())
       if (!backlogs.has(indexId)) this.#limited.delete(indexId);
     const credits: Credit[] = [];
@@ -148,8 +191,8 @@ export class WriteCredits {
   }
 
   /** Sums each index's backlogs in the shards that this node leads, since a query pays for all of them. */
-  #ledBacklogs(): Map<IndexId, { bytes: number; indexedKeys: number }> {
-    const sums = new Map<IndexId, { bytes: number; indexedKeys: number }>();
+  #ledBacklogs(): Map<IndexId, Backlog> {
+    const sums = new Map<IndexId, Backlog>();
     for (const { indexId, storagePrefix, bytes, indexedKeys } of this.#deps.indexes.backlogs) {
       if (!this.#deps.leads(storagePrefix)) continue;
       const sum = sums.get(indexId) ?? { bytes: 0, indexedKeys: 0 };

@@ -42,6 +42,8 @@ const MAX_OPEN = 256;
 const MAX_QUERIES_PER_LANE = 1024;
 /** A lane's pace is the moving average of about this many departures. */
 const PACE_SAMPLES = 8;
+/** If a departure takes more than this multiple of its level's time, the queries were waiting and not working. */
+const MAX_SLOWDOWN = 20;
 const REVIEW_INTERVAL_MS = 50;
 const REFUSAL_DELAY_MS = { min: 100, perPending: 2 };
 /** How long a refusal is remembered. */
@@ -85,9 +87,9 @@ class Lane {
     this.#departedAt = now;
   }
 
-  onDeparture(now: number): void {
+  onDeparture(now: number, maxMs: number): void {
     const weight = 1 / Math.min(++this.#departures, PACE_SAMPLES);
-    this.paceMs += weight * (now - this.#departedAt - this.paceMs);
+    this.paceMs += weight * (Math.min(now - this.#departedAt, maxMs) - this.paceMs);
     this.#departedAt = now;
   }
 
@@ -316,9 +318,9 @@ export class SearchScheduler {
   }
 
   #leaveLane(query: Query): void {
-    const { lanes } = this.#levelOf(query);
+    const { lanes, endMs } = this.#levelOf(query);
     const lane = lanes.get(query.group) as Lane;
-    if (query.error === null) lane.onDeparture(this.#clock.monotonic());
+    if (query.error === null) lane.onDeparture(this.#clock.monotonic(), MAX_SLOWDOWN * endMs);
     if (query.isOpen) this.#openCount--;
     query.isOpen = false;
     this.#queries.delete(query);

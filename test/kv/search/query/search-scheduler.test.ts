@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_SEARCH_MEMORY_BYTES } from '../../../../src/api/search.js';
+import { sleep } from '../../../../src/common/clock.js';
 import type { RkvError } from '../../../../src/common/errors.js';
 import { SLICE_MS, type Steps } from '../../../../src/common/steps.js';
 import type { MonoMs } from '../../../../src/common/time.js';
@@ -150,6 +151,14 @@ describe('the queries of a node', () => {
       }
     };
     await finish([...times(1000, (i) => client(`query ${i % 10}`)), bystander()]);
+  });
+
+  it('are not refused because a few have waited together for something else', async () => {
+    const { clock, scheduler, search, finish } = setup();
+    const waiting = times(8, (i) => scheduler.run(TICKET, () => sleep(clock, 2000 + 100 * i)));
+    await finish(waiting.slice(0, 1));
+    const [result] = await finish([search(1, { deadline: (clock.monotonic() + 5000) as MonoMs })]);
+    expect(result?.outcome).toBe('ok');
   });
 
   it('leave the queue at their deadline, even if no running one ends', async () => {
