@@ -115,7 +115,7 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
         key: Type.String(),
         database: Type.Integer(),
         cursor: Type.String(),
-        whole: Type.Boolean(),
+        whole: Type.Optional(Type.Boolean()),
       }),
     },
     async handler({
@@ -125,7 +125,7 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
     }): Promise<KeyDetails> {
       const context = contextOf({ caller, socket }, database);
       const name = Buffer.from(key, 'latin1');
-      const details = await inspector.inspect(context, name, { cursor, isWhole: whole });
+      const details = await inspector.inspect(context, name, { cursor, isWhole: whole === true });
       const { storedBytes } = await inspector.size(context, name, details.type);
       const write: Access = { kind: 'write', name };
       const denials = {
