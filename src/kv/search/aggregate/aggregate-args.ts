@@ -201,26 +201,24 @@ function parseReducer(
   args: ArgCursor,
 ): Omit<NamedReducer, 'name'> {
   const property = (): Property => plan.property(propertyName(args, name));
+  const allValues = (): Property => plan.allValues(propertyName(args, name));
   switch (name) {
     case 'COUNT':
       return { call: { name } };
     case 'SUM':
     case 'AVG':
     case 'STDDEV':
-      return { call: { name, input: property().slot } };
+      return { call: { name, input: allValues().slot } };
     case 'MIN':
-    case 'MAX': {
-      const picksFrom = property();
-      return { call: { name, input: picksFrom.slot }, picksFrom };
-    }
+    case 'MAX':
     case 'COUNT_DISTINCT':
     case 'COUNT_DISTINCTISH':
     case 'TOLIST': {
-      const picksFrom = plan.allValues(propertyName(args, name));
+      const picksFrom = allValues();
       return { call: { name, input: picksFrom.slot }, picksFrom };
     }
     case 'QUANTILE': {
-      const picksFrom = property();
+      const picksFrom = allValues();
       const quantile = args.number(name);
       if (quantile < 0 || quantile > 1)
         throw new CommandError('Percentage must be between 0.0 and 1.0');

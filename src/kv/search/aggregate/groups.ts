@@ -25,6 +25,12 @@ const TOO_MANY_GROUPS = new CommandError(
   'LIMIT',
 );
 
+const MAX_ELEMENTS_PER_ROW = 1024 * 1024;
+const TOO_MANY_ELEMENTS = new CommandError(
+  `ERR the lists of one row exceed the limit of ${MAX_ELEMENTS_PER_ROW} elements for all groups and reducers`,
+  'LIMIT',
+);
+
 /** What a group takes in the table, and in each reducer at the least. */
 const GROUP_BYTES = 48;
 const STATE_BYTES = 24;
@@ -35,6 +41,8 @@ const GROUP_MARK = null;
 export class Groups {
   readonly #slots: readonly number[];
   readonly #reducers: readonly Reducer[];
+  /** The slots that the reducers read. */
+  readonly #inputs: readonly number[];
   readonly #meter: Meter;
   readonly #numbers = new Map<Scalar, number>();
   /** By group. With one property it is that property's value, and otherwise a list. */
@@ -46,6 +54,7 @@ export class Groups {
   constructor({ keys, reducers }: GroupStep, meter: Meter, seed: number) {
     this.#slots = keys;
     this.#reducers = reducers.map((call) => newReducer(call, meter, seed));
+    this.#inputs = reducers.flatMap((call) => ('input' in call ? [call.input] : []));
     this.#meter = meter;
   }
 
@@ -58,10 +67,16 @@ export class Groups {
   add(row: Readonly<Row>): void {
     const slots = this.#slots;
     const first = row[slots[0] ?? RANK_SLOT] ?? null;
-    if (slots.length === 1 && !isList(first)) this.#addTo(first, row);
-    else
-      for (const key of this.#combinations(row))
-        this.#addTo(slots.length === 1 ? key[0]! : key, row);
+    const keys = slots.length === 1 && !isList(first) ? null : this.#combinations(row);
+    let elements = 0;
+    for (const slot of this.#inputs) {
+      const value = row[slot];
+      if (isList(value)) elements += value.length * (keys?.length ?? 1);
+    }
+    if (elements > MAX_ELEMENTS_PER_ROW) throw TOO_MANY_ELEMENTS;
+    this.#meter.work((ITEM_UNITS / 4) * elements);
+    if (keys === null) this.#addTo(first, row);
+    else for (const key of keys) this.#addTo(slots.length === 1 ? key[0]! : key, row);
   }
 
   /**

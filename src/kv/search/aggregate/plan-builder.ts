@@ -81,6 +81,7 @@ export class PlanBuilder {
   #properties = new Map<ByteKey, Property>();
   /** The score and the distances. LOAD finds every other name in the document, even if it is an alias too. */
   readonly #fromQuery = new Map<ByteKey, Property>();
+  readonly #arraySlots = new Map<Field, number>();
   #slots = RANK_SLOT + 1;
   /** The slot of `LOAD *` on hashes. */
   #wholeHash: number | null = null;
@@ -127,12 +128,17 @@ export class PlanBuilder {
     return property;
   }
 
-  /** Like `property`, but has all the tags of a JSON array, and not only what its path matches first. */
+  /** Like `property`, but has all the tags or numbers of a JSON array, and not only what LOAD returns. */
   allValues(name: ByteKey): Property {
     const property = this.property(name);
     const { field } = property;
-    if (this.#isGrouped || this.#schema.on === 'HASH' || field?.type !== 'TAG') return property;
-    return { ...property, slot: this.#input({ kind: 'tag', field }) };
+    if (this.#isGrouped || this.#schema.on === 'HASH') return property;
+    if (field?.type !== 'TAG' && field?.type !== 'NUMERIC') return property;
+    const source: Source =
+      field.type === 'TAG' ? { kind: 'tag', field } : { kind: 'numbers', field };
+    const slot = this.#arraySlots.get(field) ?? this.#input(source);
+    this.#arraySlots.set(field, slot);
+    return { ...property, slot };
   }
 
   apply(source: ByteKey, name: ByteKey): void {
@@ -264,7 +270,14 @@ export class PlanBuilder {
       reads.push(slot);
       return slot;
     };
-    return { computation: new Expression(source, { slotOf, parameters: this.#parameters }), reads };
+    const arraySlotOf = (name: ByteKey): number | null => {
+      const { slot } = this.allValues(name);
+      if (slot === this.property(name).slot) return null;
+      reads.push(slot);
+      return slot;
+    };
+    const scope = { slotOf, arraySlotOf, parameters: this.#parameters };
+    return { computation: new Expression(source, scope), reads };
   }
 
   #compute(step: Pick<RowStep, 'computation' | 'reads'>): number {

@@ -24,7 +24,8 @@ export type Source =
   | { readonly kind: 'key' | 'score' }
   | { readonly kind: 'distance'; readonly name: ByteKey }
   | { readonly kind: 'number'; readonly field: NumericField }
-  /** A list if the document has several values. */
+  /** These two are a list if the document has several values. `number` is only the first. */
+  | { readonly kind: 'numbers'; readonly field: NumericField }
   | { readonly kind: 'tag'; readonly field: TagField }
   /** An attribute, a hash field or a JSON path. */
   | { readonly kind: 'stored'; readonly identifier: ByteKey }
@@ -72,10 +73,17 @@ export interface SortStep {
 export type ReducerCall =
   | { readonly name: 'COUNT' }
   | {
-      readonly name: 'SUM' | 'AVG' | 'MIN' | 'MAX' | 'STDDEV';
+      readonly name:
+        | 'SUM'
+        | 'AVG'
+        | 'MIN'
+        | 'MAX'
+        | 'STDDEV'
+        | 'COUNT_DISTINCT'
+        | 'COUNT_DISTINCTISH'
+        | 'TOLIST';
       readonly input: number;
     }
-  | { readonly name: 'COUNT_DISTINCT' | 'COUNT_DISTINCTISH' | 'TOLIST'; readonly input: number }
   | { readonly name: 'QUANTILE'; readonly input: number; readonly quantile: number }
   | { readonly name: 'FIRST_VALUE'; readonly input: number; readonly by: SortKey }
   | { readonly name: 'RANDOM_SAMPLE'; readonly input: number; readonly size: number };

@@ -41,7 +41,7 @@ export interface Reducer {
 const NUMBER_BYTES = 12;
 const COLLECTION_BYTES = 200;
 
-/** A reducer that can take its input from a column. It skips values that are not numbers. */
+/** A reducer that can take its input from a column. Each element of a list counts, if it is a number. */
 export abstract class NumberReducer {
   protected readonly input: number;
   protected readonly meter: Meter;
@@ -52,8 +52,9 @@ export abstract class NumberReducer {
   }
 
   add(group: number, row: Readonly<Row>): void {
-    const value = toNumber(row[this.input]);
-    if (value !== null && !Number.isNaN(value)) this.addNumber(group, value);
+    const value = row[this.input];
+    if (isList(value)) for (const element of value) this.addValue(group, element);
+    else this.addValue(group, value);
   }
 
   /** Adds `values[positions[i]]` to `groups[i]` for each `i`. NaN stands for a missing value. */
@@ -62,6 +63,11 @@ export abstract class NumberReducer {
       const value = values[positions[i]!]!;
       if (!Number.isNaN(value)) this.addNumber(groups[i]!, value);
     }
+  }
+
+  protected addValue(group: number, value: Value | undefined): void {
+    const number = toNumber(value);
+    if (number !== null && !Number.isNaN(number)) this.addNumber(group, number);
   }
 
   protected abstract addNumber(group: number, value: number): void;
@@ -159,8 +165,8 @@ class Extreme extends NumberReducer implements Reducer {
     this.#best.push(this.#isMax ? -Infinity : Infinity);
   }
 
-  override add(group: number, row: Readonly<Row>): void {
-    this.addNumber(group, toNumeric(row[this.input]) ?? Number.NaN);
+  protected override addValue(group: number, value: Value | undefined): void {
+    this.addNumber(group, toNumeric(value) ?? Number.NaN);
   }
 
   protected addNumber(group: number, value: Numeric): void {

@@ -50,6 +50,16 @@ async function openColumn(source: Source, matches: Matches): Promise<Column | nu
       return numberColumn({ values: await matches.distances(source.name), remainders: null });
     case 'number':
       return numberColumn(await matches.numbers(source.field));
+    case 'numbers': {
+      const first = numberColumn(await matches.numbers(source.field));
+      const arrays = await matches.numberArrays(source.field);
+      return (position) => {
+        const array = arrays.get(position);
+        if (array === undefined) return first(position);
+        const element = numberColumn(array);
+        return Array.from(array.values, (_, i) => element(i)!);
+      };
+    }
     case 'tag':
       return tagColumn(await matches.strings(source.field));
     case 'stored':

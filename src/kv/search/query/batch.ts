@@ -8,7 +8,7 @@ import { remainderColumn, valueColumn } from '../indexing/columns.js';
 import type { Field, NumericField, TagField, VectorQuery } from '../types.js';
 import { ITEM_UNITS, type Work } from '../work.js';
 import type { Matches, Numbers, Strings } from './collector.js';
-import { allStrings, firstNumbers } from './column-values.js';
+import { allStrings, firstNumbers, severalNumbers } from './column-values.js';
 import type { IndexSource } from './source.js';
 import { perform, type Task, wait } from './task.js';
 import { vectorDistances } from './vector-distance.js';
@@ -55,6 +55,16 @@ export class Batch implements Matches {
 
   numbers(field: NumericField): Promise<Numbers> {
     return this.#perform(this.firstNumbers(field));
+  }
+
+  async numberArrays(field: NumericField): Promise<Map<number, Numbers>> {
+    const read = (column: number) => this.#perform(severalNumbers(this.run, column, this.docs));
+    const arrays = new Map<number, Numbers>();
+    const all = await read(valueColumn(field));
+    const remainders = all.size === 0 ? all : await read(remainderColumn(field));
+    for (const [position, values] of all)
+      arrays.set(position, { values, remainders: remainders.get(position) ?? null });
+    return arrays;
   }
 
   strings(field: TagField): Promise<Strings> {

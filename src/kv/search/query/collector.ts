@@ -17,7 +17,7 @@ export interface Budget {
   run<T>(steps: Steps<T>): Promise<T>;
 }
 
-/** The first value of a NUMERIC field in each document. */
+/** The first value of a NUMERIC field in each document, or else all values of one document. */
 export interface Numbers {
   /** The nearest double, or NaN if the document has no value. */
   readonly values: Float64Array;
@@ -46,6 +46,8 @@ export interface Matches {
   distances(name: ByteKey): Promise<Float64Array>;
   keys(): Promise<ByteKey[]>;
   numbers(field: NumericField): Promise<Numbers>;
+  /** All values of each document that has several, by its position. Only JSON documents can. */
+  numberArrays(field: NumericField): Promise<ReadonlyMap<number, Numbers>>;
   strings(field: TagField): Promise<Strings>;
   /**
    * Reads the stored documents as of the query's view, and visits them in order. This costs far more

@@ -62,6 +62,23 @@ export function numbersOf({ start, offsets, values }: NumberBlock, doc: number):
   return values.subarray(at, Number.isNaN(values[at]) ? at : at + 1);
 }
 
+/** Returns the numbers of each document that has several, by its position in `docs`. */
+export function* severalNumbers(
+  run: Run,
+  column: number,
+  docs: Uint32Array,
+): Task<Map<number, Float64Array>> {
+  const arrays = new Map<number, Float64Array>();
+  const addBlock = (block: NumberBlock, from: number, to: number): undefined => {
+    for (let i = from; block.offsets !== null && i < to; i++) {
+      const values = numbersOf(block, docs[i]!);
+      if (values.length > 1) arrays.set(i, values);
+    }
+  };
+  yield* forEachBlock(docs, (doc) => run.numbers(column, doc), addBlock);
+  return arrays;
+}
+
 /** Returns the position in the block's dictionary of a document's first string, or -1. */
 export function firstOrdinal({ start, offsets, ordinals }: StringBlock, doc: number): number {
   const at = doc - start;

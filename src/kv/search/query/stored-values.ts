@@ -29,7 +29,7 @@ export type ValueLocation =
 interface StoredValue {
   /** In the format of dialects 1 and 2. It may be a view of the whole document. */
   readonly bytes: Uint8Array;
-  /** Set for a JSON number. */
+  /** Set for a JSON number or boolean. */
   readonly isNumber?: true;
 }
 
@@ -95,7 +95,7 @@ export function* readStored(
   const scalar = text.toString('latin1', start, end);
   if (scalar === 'null') return undefined;
   if (scalar === 'true' || scalar === 'false')
-    return { bytes: fromByteKey(scalar === 'true' ? '1' : '0') };
+    return { bytes: fromByteKey(scalar === 'true' ? '1' : '0'), isNumber: true };
   return {
     bytes: fromByteKey(scalar.endsWith('.0') ? scalar.slice(0, -2) : scalar),
     isNumber: true,

@@ -43,11 +43,13 @@ type Documents = readonly (readonly [string, DocumentContent])[];
 const UNLIMITED = new Meter(() => undefined);
 const LARGE_BLOCKS = { columnDocuments: 2048, tableEntries: 64, pageBytes: 32 * 1024 };
 
-function shardsOf(schema: string, documents: Documents, count = 3): MemoryIndex[] {
+function shardsOf(args: string, documents: Documents, count = 3): MemoryIndex[] {
+  // The shards share a plan, which refers to the fields of one schema.
+  const schema = schemaFrom(args);
   const limits = documents.length > 100 ? LARGE_BLOCKS : undefined;
   return Array.from({ length: count }, (_, shard) => {
     const own = documents.filter((_, i) => i % count === shard);
-    return new MemoryIndex(schemaFrom(schema), own, 2, limits);
+    return new MemoryIndex(schema, own, 2, limits);
   });
 }
 
@@ -219,6 +221,39 @@ describe('FT.AGGREGATE', () => {
       1,
       '$ {"tags":"y","n":2,"rank":9}',
     ]);
+  });
+
+  describe('on JSON arrays and booleans', () => {
+    const shards = shardsOf(
+      'ON JSON SCHEMA $.on AS on TAG $.tags AS tags TAG $.v[*].p AS p NUMERIC',
+      [
+        ['a', json({ on: true, tags: ['x', 'y'], v: [{ p: 9 }, { p: 1 }] })],
+        ['b', json({ on: false, tags: 'y', v: [{ p: 5 }] })],
+        ['c', json({ on: false, tags: [], v: [] })],
+      ],
+      2,
+    );
+
+    it.each([
+      ['@on=="true"', 'a'],
+      ['@on==1', 'a'],
+      ['"false"==@on', 'b c'],
+      ['@on', 'a'],
+      ['@tags=="y"', 'a b'],
+      ['@tags!="x"', 'b c'],
+      ['@p<2', 'a'],
+      ['@p>4', 'a b'],
+    ])('filters by %s', async (expression, keys) => {
+      const line = `* FILTER ${expression} GROUPBY 0 REDUCE TOLIST 1 @__key AS keys`;
+      expect(await aggregate(shards, line)).toEqual([1, `keys [${keys}]`]);
+    });
+
+    it('reduces and groups by every number', async () => {
+      const calls = ['MIN', 'MAX', 'SUM', 'AVG'].map((name) => `REDUCE ${name} 1 @p AS ${name}`);
+      const line = `* GROUPBY 0 ${calls.join(' ')} REDUCE COUNT 0 AS rows`;
+      expect(await aggregate(shards, line)).toEqual([1, 'MIN 1 MAX 9 SUM 15 AVG 5 rows 3']);
+      expect(await aggregate(shards, '* GROUPBY 1 @p')).toEqual([4, 'p 1', 'p 5', 'p 9', 'p null']);
+    });
   });
 
   it('keeps every digit of a stored number', async () => {

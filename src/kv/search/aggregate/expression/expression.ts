@@ -27,6 +27,8 @@ import { type Operator, parseExpression, type SyntaxNode } from './parser.js';
 interface Scope {
   /** Returns where rows keep a property. It may throw a `CommandError`. */
   slotOf(name: ByteKey): number;
+  /** Returns where rows keep all values of a JSON attribute, or null for any other property. */
+  arraySlotOf?(name: ByteKey): number | null;
   /** The values of `$name`. */
   readonly parameters?: ReadonlyMap<ByteKey, Uint8Array>;
   /**
@@ -64,6 +66,15 @@ const COMPARISONS = {
   '>': (a, b) => order(a, b) > 0,
   '>=': (a, b) => order(a, b) >= 0,
 } satisfies Partial<Record<Operator, (a: Value, b: Value) => boolean>>;
+
+const isComparison = (operator: Operator): operator is keyof typeof COMPARISONS =>
+  operator in COMPARISONS;
+
+/** A JSON boolean is the tag `true` or `false`, but LOAD returns it as 1 or 0. Both must compare equal. */
+const booleanFor = (value: Value, other: Value): Value =>
+  (value === 'true' || value === 'false') && toNumeric(other) !== null
+    ? Number(value === 'true')
+    : value;
 
 const isArithmetic = (operator: Operator): operator is keyof typeof ARITHMETIC =>
   operator in ARITHMETIC;
@@ -145,8 +156,13 @@ export class Expression {
         const operand = this.#compile(node.operand);
         return (row) => Number(!isTrue(operand(row)));
       }
-      case 'binary':
-        return this.#binary(node.operator, this.#compile(node.left), this.#compile(node.right));
+      case 'binary': {
+        const { operator, left, right } = node;
+        return (
+          (isComparison(operator) && this.#arrayComparison(operator, left, right)) ||
+          this.#binary(operator, this.#compile(left), this.#compile(right))
+        );
+      }
       case 'call':
         return this.#call(node.name, node.args);
     }
@@ -176,6 +192,38 @@ export class Expression {
       const [a, b] = [left(row), right(row)];
       this.#charge(Math.min(valueBytes(a), valueBytes(b)));
       return Number(holds(a, b));
+    };
+  }
+
+  /**
+   * A comparison with a JSON attribute holds if it does for any of its values, like a condition of a
+   * query. `!=` holds if none is equal. Returns null unless one side is such an attribute.
+   */
+  #arrayComparison(operator: keyof typeof COMPARISONS, ...sides: SyntaxNode[]): Evaluate | null {
+    const slots = sides.map((side) =>
+      side.kind === 'property' ? (this.#scope.arraySlotOf?.(side.name) ?? null) : null,
+    );
+    if (slots.every((slot) => slot === null)) return null;
+    const [left, right] = slots.map((slot, i): ((row: Readonly<Row>) => readonly Value[]) => {
+      if (slot === null) {
+        const evaluate = this.#compile(sides[i]!);
+        return (row) => [evaluate(row)];
+      }
+      return (row) => {
+        const value = row[slot] ?? [];
+        return isList(value) ? value : [value];
+      };
+    });
+    const holds = COMPARISONS[operator === '!=' ? '==' : operator];
+    return (row) => {
+      const others = right!(row);
+      const isMet = left!(row).some((a) =>
+        others.some((b) => {
+          this.#charge(Math.min(valueBytes(a), valueBytes(b)));
+          return holds(booleanFor(a, b), booleanFor(b, a));
+        }),
+      );
+      return Number(isMet !== (operator === '!='));
     };
   }
 
