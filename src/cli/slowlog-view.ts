@@ -4,7 +4,7 @@ import { nameCell } from './diagnostics-command.js';
 import { type Cell, shorten, table } from './table.js';
 
 const COLUMNS = 'TIME NODE DURATION PHASES SHARD API CLIENT NAME USER COMMAND'.split(' ');
-const MAX_COMMAND_LENGTH = 48;
+const MAX_COMMAND_LENGTH = 56;
 
 /** The requests of one connection that were in progress together, as in a pipeline. */
 type Burst = [first: SlowlogEntry, ...others: SlowlogEntry[]];
