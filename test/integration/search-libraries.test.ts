@@ -51,7 +51,9 @@ function testLibraries(nodes: string, shards: string): void {
     await run(library, 'cluster', signal);
   });
 
-  it("passes LangGraph's validation of its checkpointer", async ({ signal }) => {
+  it("passes LangGraph's validation of its checkpointer", { tags: ['nightly'] }, async ({
+    signal,
+  }) => {
     const { stdout, stderr } = await execa({
       cwd,
       env: { REDIS_URL: `redis://${addresses.redis}` },
