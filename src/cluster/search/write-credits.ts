@@ -135,7 +135,7 @@ export class WriteCredits {
   }
 
   /**
-   * A backlog lacks the writes that are still on their way. If those take 200 ms, eight grants would
+   * A backlog lacks the writes that are still in flight. If those take 200 ms, eight grants would
    * otherwise hand out the same room.
    */
   #bytesInFlight(indexId: IndexId): number {
