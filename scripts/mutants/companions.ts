@@ -19,7 +19,7 @@ const mutant = (
   ...caughtBy: Detector[]
 ): Mutant => ({ name: `companions: ${name}`, edits: [{ file, find, replace }], caughtBy });
 
-/** Violations of the rules in docs/internals/transactions.md#companions. */
+/** Violations of the rules in docs/internals/long-commands.md#companions. */
 export const COMPANION_MUTANTS: readonly Mutant[] = [
   mutant(
     'their writes are dropped',

@@ -11,7 +11,7 @@ const mutant = (name: string, file: string, find: string, replace: string): Muta
   caughtBy: [SEEDS],
 });
 
-/** Violations of the invariants in docs/internals/transactions.md#invariants-of-chunks. */
+/** Violations of the invariants in docs/internals/long-commands.md#invariants-of-chunks. */
 export const LONG_COMMAND_MUTANTS: readonly Mutant[] = [
   mutant(
     'recovery overlooks chunks without an intent',

@@ -11,7 +11,7 @@
  * could overwrite it before command 2. Commands 2 and 3 are therefore **companions** of command 1. They
  * run in its transaction, under the locks that it already holds.
  *
- * @see docs/internals/transactions.md#companions
+ * @see docs/internals/long-commands.md#companions
  */
 
 import { NameSet } from '../common/map-key.js';

@@ -2,7 +2,7 @@
  * The execution budget. A handler cannot be interrupted, and a short command can request a lot of
  * work. Work is therefore counted, in steps of about 10 ns, so that the outcome is deterministic.
  *
- * @see docs/internals/transactions.md#long-commands
+ * @see docs/internals/long-commands.md
  */
 
 import { MAX_REPLY_BYTES } from '../../api/limits.js';

@@ -1,7 +1,7 @@
 /**
  * Passes a long read's reply on in parts, so that it is never in memory as a whole.
  *
- * @see docs/internals/transactions.md#streamed-replies
+ * @see docs/internals/long-commands.md#streamed-replies
  */
 import {
   type AggregateReply,

@@ -2,7 +2,7 @@
  * Shares the memory and disk space for spooled replies among a node's users. When both run out, the
  * largest connection of the user that holds the most gives way, as for other client buffers.
  *
- * @see docs/internals/transactions.md#streamed-replies
+ * @see docs/internals/long-commands.md#streamed-replies
  */
 import type { ClientMemory, ClientSlot } from '../../server/client-pool.js';
 import type { SpoolSpace } from '../types.js';

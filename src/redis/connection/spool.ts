@@ -2,7 +2,7 @@
  * Holds a large reply between its command, which must not wait for the client, and the socket. The
  * start of it stays in memory, and the rest goes to a file without a name, which a crash cannot leak.
  *
- * @see docs/internals/transactions.md#streamed-replies
+ * @see docs/internals/long-commands.md#streamed-replies
  */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';

@@ -2,7 +2,7 @@
  * Divides a long command's locks and writes into chunks. A chunk belongs to one bucket, and is
  * small enough to replicate in one log entry and to apply without stalling the event loop.
  *
- * @see docs/internals/transactions.md#long-commands
+ * @see docs/internals/long-commands.md
  */
 
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';

@@ -2,7 +2,7 @@
  * The long commands of one node: which of them get a worker, how long they may run, and what
  * operators see of them.
  *
- * @see docs/internals/transactions.md#long-commands
+ * @see docs/internals/long-commands.md
  */
 
 import { getHeapStatistics } from 'node:v8';

@@ -2,7 +2,7 @@
  * The messages between the main thread and a worker. The worker makes one call at a time, and waits for
  * its answer.
  *
- * @see docs/internals/transactions.md#long-commands
+ * @see docs/internals/long-commands.md
  */
 
 import type { ErrorReply } from '../../../api/reply.js';

@@ -18,7 +18,7 @@
  * In every phase, the task reserves memory in the node's budget as it grows. The main thread ends a
  * task by answering any call with null, after which the task makes no more calls.
  *
- * @see docs/internals/transactions.md#long-commands
+ * @see docs/internals/long-commands.md
  */
 
 import { LRUCache } from 'lru-cache';

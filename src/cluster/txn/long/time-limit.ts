@@ -1,7 +1,7 @@
 /**
  * A timer that can be paused, for a script's execution time.
  *
- * @see docs/internals/transactions.md#limits-of-long-commands
+ * @see docs/internals/long-commands.md#limits-of-long-commands
  */
 
 import type { Clock, Timer } from '../../../common/clock.js';

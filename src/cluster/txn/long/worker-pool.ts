@@ -27,7 +27,7 @@ const TRIM_HEAP_GROWTH_BYTES = 128 * 1024 * 1024;
  * A node's worker threads, and their reservations in its memory budget. A thread is charged from its
  * start until it has exited.
  *
- * @see docs/internals/transactions.md#memory
+ * @see docs/internals/long-commands.md#memory
  */
 export class WorkerPool {
   /** The most that one worker can reserve. */

@@ -2,7 +2,7 @@
  * Runs a request's attempts in a worker. This is the main thread's side: it passes the worker's calls to
  * the attempt, and renews the grants meanwhile. The worker's side is `task-runner.ts`.
  *
- * @see docs/internals/transactions.md#long-commands
+ * @see docs/internals/long-commands.md
  */
 
 import { MAX_REPLY_BYTES } from '../../../api/limits.js';
