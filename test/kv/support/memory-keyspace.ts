@@ -162,7 +162,7 @@ export class MemoryKeyspace implements TxnSource {
     this.mutations = txn.mutations;
     this.steps = txn.steps;
     const { pagesRead } = this;
-    for (const id of [...this.#keys.keys()]) {
+    for (const id of txn.flushes.length > 0 ? [...this.#keys.keys()] : []) {
       if (!isFlushed(txn.flushes, Number.parseInt(id, 10))) continue;
       this.#keys.delete(id);
       this.#deletionRevisions.set(id, this.revision);
