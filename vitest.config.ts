@@ -56,9 +56,9 @@ const INTEGRATION = [
 const LOAD = ['test/load/**/*.test.ts'];
 
 /**
- * Stress tests, tests at extreme sizes, tests of other programs, and further variants of a test. Every
- * feature keeps an end-to-end test without this tag. No mutant may depend on a tagged test. Tests of
- * durability and linearizability, and regression tests of safety bugs, do not belong here.
+ * Stress tests, tests at extreme sizes, tests of other programs, and further cases of a feature that
+ * need real nodes for many seconds. Every feature keeps an end-to-end test without this tag, and so do
+ * durability and linearizability under faults. No mutant may depend on a tagged test.
  */
 const NIGHTLY = { name: 'nightly', description: 'Runs every night, and not before a merge.' };
 

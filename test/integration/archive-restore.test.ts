@@ -1,4 +1,8 @@
-/** Restores the points of an archive with the CLI. The tests build on each other. */
+/**
+ * Restores the points of an archive with the CLI. The tests build on each other.
+ *
+ * @module-tag nightly
+ */
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';

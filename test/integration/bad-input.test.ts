@@ -77,7 +77,7 @@ describe('without a cluster', () => {
     expectError(await sandbox.rkv(['serve', '--config', server, ...data]), 2, /server\.yaml:2/);
   });
 
-  it('exits 7 and names the node when a port is in use', async () => {
+  it('exits 7 and names the node when a port is in use', { tags: ['nightly'] }, async () => {
     const base = await reserveBasePort();
     const port = portsForNode(base, 1).grpc;
     const taken = await listening(port);
@@ -118,7 +118,9 @@ describe('with a running cluster', () => {
     cluster = await sandbox.up(['-n', '1']);
   });
 
-  it('exits 7 for the data directory of another node or cluster', async () => {
+  it('exits 7 for the data directory of another node or cluster', {
+    tags: ['nightly'],
+  }, async () => {
     const dir = sandbox.path('born');
     const serve = ['serve', '--data-dir', dir, ...EPHEMERAL_PORTS];
     const child = sandbox.start([...serve, '--node-id', '3', '--cluster-id', 'one']);
@@ -193,7 +195,7 @@ describe('with a running cluster', () => {
     }
   });
 
-  it('warns that two nodes get replication factor 1', async () => {
+  it('warns that two nodes get replication factor 1', { tags: ['nightly'] }, async () => {
     const name = sandbox.newName();
     const ports = ['--base-port', `${await reserveBasePort()}`];
     const up = await sandbox.rkv(['cluster', 'up', '-n', '2', '-d', '--name', name, ...ports]);

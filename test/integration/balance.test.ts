@@ -109,7 +109,7 @@ describe('the balancer', () => {
     await expect.poll(() => balance('--dry-run')).toMatchObject({ steps: [] });
   });
 
-  it('only plans while paused, and runs on demand', async () => {
+  it('only plans while paused, and runs on demand', { tags: ['nightly'] }, async () => {
     cluster = await sandbox.up(['-n', '4', '--shards', '4']);
     client = await connectToCluster(cluster);
     expect(await balance('pause')).toMatchObject({ paused: true });

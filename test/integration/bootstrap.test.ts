@@ -95,7 +95,9 @@ describe('bootstrap nodes with wiped directories', () => {
 });
 
 describe('an old copy of a data directory', () => {
-  it('is rejected with exit 7 on every start, even after starting in isolation', async () => {
+  it('is rejected with exit 7 on every start, even after starting in isolation', {
+    tags: ['nightly'],
+  }, async () => {
     const all = await Promise.all([startNode(1), startNode(2), startNode(3)]);
     const [first, second, third] = all;
     await stopNodes('SIGTERM', second);

@@ -45,7 +45,7 @@ describe('a proxied cluster', () => {
     await expectHealthy(sandbox, cluster);
   });
 
-  it('ends all faults when a signal ends the run', async () => {
+  it('ends all faults when a signal ends the run', { tags: ['nightly'] }, async () => {
     const args = ['chaos', '--name', cluster.name, '--duration', '60s', '--rate', 'pause=600'];
     const chaos = sandbox.start([...args, '--rate', 'slow-disk=600', '--json']);
     let out = '';
@@ -119,7 +119,7 @@ describe('an impaired leader', () => {
 });
 
 describe('a link that is cut between a leader and a follower', () => {
-  it('keeps the leader, and relays requests from the follower', async () => {
+  it('keeps the leader, and relays requests from the follower', { tags: ['nightly'] }, async () => {
     const client = await connectToCluster(cluster);
     try {
       // The balancer may be transferring a leader.
@@ -166,7 +166,9 @@ describe('a link that is cut between a leader and a follower', () => {
 });
 
 describe('disk and clock faults', () => {
-  it('appear in status and expire, and a disk error stops the node', async () => {
+  it('appear in status and expire, and a disk error stops the node', {
+    tags: ['nightly'],
+  }, async () => {
     const inject = (fault: Fault) => injectFault({ home: sandbox.home, name: cluster.name }, fault);
     const client = await connectToCluster(cluster);
     try {
@@ -204,7 +206,9 @@ describe('disk and clock faults', () => {
 });
 
 describe('a cluster that is not proxied', () => {
-  it('accepts only process faults, and exits 2 for invalid flags', async () => {
+  it('accepts only process faults, and exits 2 for invalid flags', {
+    tags: ['nightly'],
+  }, async () => {
     const cluster = await sandbox.up(['-n', '1']);
     const chaos = (...args: string[]) =>
       sandbox.rkv(['chaos', '--name', cluster.name, '--duration', '2s', ...args]);

@@ -98,7 +98,9 @@ it('brings back 1,000 orders after FLUSHALL by the runbook, with only the backup
   expect(await sandbox.rkv(['backup', 'unfollow'], { env })).toMatchObject({ code: 0 });
 });
 
-it('does not adopt another cluster that appears at the same address', async () => {
+it('does not adopt another cluster that appears at the same address', {
+  tags: ['nightly'],
+}, async () => {
   const cluster = await sandbox.up(['-n', '1']);
   const archiver = follow(cluster, ['--interval', '1s']);
   await archiver.logs('the full backup is stored');
@@ -147,7 +149,10 @@ async function decodeAll(chunks: AsyncIterable<Buffer>) {
   return all;
 }
 
-it('replays through faults and resharding to exactly the next full backup, with a balanced bank', async () => {
+it('replays through faults and resharding to exactly the next full backup, with a balanced bank', {
+  tags: ['nightly'],
+  timeout: 400_000,
+}, async () => {
   const cluster = await sandbox.up(['-n', '4', '--shards', '2']);
   await spreadLeaders(cluster);
   const client = await connect({
@@ -267,4 +272,4 @@ it('replays through faults and resharding to exactly the next full backup, with 
   expect([...totals.atPoints]).toEqual([0]);
   expect(totals.elsewhere.size).toBeGreaterThan(1);
   expect(replayed).toEqual(expected.keys);
-}, 400_000);
+});

@@ -105,7 +105,9 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     }
   });
 
-  it('shows the age of the last restorable point while the cluster is archived', async () => {
+  it('shows the age of the last restorable point while the cluster is archived', {
+    tags: ['nightly'],
+  }, async () => {
     const stat = region('Last restorable point');
     const follow = ['backup', 'follow', 'archive', '--cluster', cluster.name];
     const archiver = sandbox.start(follow);
@@ -313,7 +315,9 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await redis.del(await redis.keys('page/*'));
   });
 
-  it('updates the key list and the selected key without polling', async () => {
+  it('updates the key list and the selected key without polling', {
+    tags: ['nightly'],
+  }, async () => {
     await redis.set('live/1', 'before');
     const tab = await browser.newPage();
     onTestFinished(() => tab.close());
@@ -336,7 +340,9 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       await page.keyboard.press('Enter');
     }
 
-    it('explains how to create an index, and then shows its size and schema', async () => {
+    it('explains how to create an index, and then shows its size and schema', {
+      tags: ['nightly'],
+    }, async () => {
       await page.getByRole('link', { name: 'Indexes' }).click();
       await page.getByText('No indexes yet').waitFor();
       const example = await page.locator('code.example').textContent();
@@ -552,7 +558,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await health('degraded');
   });
 
-  it('reports the loss of its own node and reconnects', async () => {
+  it('reports the loss of its own node and reconnects', { tags: ['nightly'] }, async () => {
     redis.disconnect();
     await sandbox.rkv(['cluster', 'kill', '1', '--name', cluster.name]);
     await health('disconnected');

@@ -95,7 +95,7 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     expect(await rkv.spools()).toEqual([]);
   });
 
-  it('while a new snapshot is spooled keeps the old copy', async () => {
+  it('while a new snapshot is spooled keeps the old copy', { tags: ['nightly'] }, async () => {
     const { redis, from } = await fallBehind();
     await redis.config('SET', ...STALL);
     const importer = rkv.follow(from);
@@ -107,9 +107,8 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
   });
 
   for (const when of ['before', 'after'] as const) {
-    const tags = when === 'after' ? [] : ['nightly'];
     it(`and the importer ${when} the old keys are deleted keeps the new copy`, {
-      tags,
+      tags: ['nightly'],
     }, async () => {
       const { from, stop } = await fallBehind();
       const died = dieIn('startRestore', when);
@@ -164,7 +163,7 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await rm(spool, { recursive: true });
   });
 
-  it('keeps a spool that cannot be applied', async () => {
+  it('keeps a spool that cannot be applied', { tags: ['nightly'] }, async () => {
     const { redis, from, stop } = await rkv.startRedis();
     const importer = await rkv.startFollowing(from);
     await redis.pipeline().incr('n').swapdb(1, 2).incr('n').exec();
@@ -220,7 +219,9 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     });
   }
 
-  it('to a server with other data replaces the copy only on request', async () => {
+  it('to a server with other data replaces the copy only on request', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, from, port, stop } = await rkv.startRedis();
     await count(redis);
     const importer = await rkv.startFollowing(from);
@@ -254,7 +255,9 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     expect(await rkv.spools()).toEqual([]);
   });
 
-  it('keeps the old copy if the new snapshot has an unsupported key, which then stays absent', async () => {
+  it('keeps the old copy if the new snapshot has an unsupported key, which then stays absent', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, from } = await fallBehind();
     await redis.hset('account', 'balance', 100, 'photo', Buffer.alloc(9 * 2 ** 20));
     const refusal = await rkv.migrate('follow', ...from);
@@ -432,7 +435,9 @@ describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
     },
   );
 
-  it('writes no key offline if a library conflicts, and verifies libraries', async () => {
+  it('writes no key offline if a library conflicts, and verifies libraries', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, from } = await rkv.startRedis();
     await redis.function('LOAD', library('new', 'f'));
     await rkv.target.function('LOAD', library('old', 'f'));

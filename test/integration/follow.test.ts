@@ -80,6 +80,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
 
   it.skipIf(!hasServer(REDIS_8))(
     'follows Redis 8.8, and names the IDMP state that it drops',
+    { tags: ['nightly'] },
     async () => {
       const { redis, from } = await rkv.startRedis([], REDIS_8);
       const importer = await rkv.startFollowing(from);
@@ -180,7 +181,9 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     expect(await rkv.spools()).toEqual([]);
   });
 
-  it('moves a running application while the importer and a node are killed', async ({ signal }) => {
+  it('moves a running application while the importer and a node are killed', {
+    tags: ['nightly'],
+  }, async ({ signal }) => {
     const node = execa({ cwd: await installSubproject('test/applications'), cancelSignal: signal });
     const { redis, from, port } = await rkv.startRedis(['--repl-backlog-size', '64mb']);
     const application = node`${process.execPath} migration.js run ${port}`;

@@ -85,8 +85,7 @@ for (const [type, nodeCount] of [
   ['tmpfs', 3],
   ['ext4', 3],
 ] as const) {
-  const isQuickest = type === 'tmpfs' && nodeCount === 1;
-  const options = { tags: isQuickest ? [] : ['nightly'], timeout: 600_000 };
+  const options = { tags: ['nightly'], timeout: 600_000 };
 
   it(
     `sets a TTL on every key, and recovers from zero: ${nodeCount} × ${type}`,

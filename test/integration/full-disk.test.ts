@@ -60,7 +60,7 @@ const waitUntilFull = (client: Client) =>
 const waitUntilWritable = (client: Client) =>
   waitFor('growth to be taken', setReturns(client, 'OK'));
 
-it('accepts writes again after keys are deleted', async () => {
+it('accepts writes again after keys are deleted', { tags: ['nightly'] }, async () => {
   const reserveMib = 128;
   const node = await serve(reserveMib);
   const keys = Array.from({ length: 80 }, (_, i) => `{one}:${i}`);

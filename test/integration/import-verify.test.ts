@@ -144,7 +144,7 @@ describe.skipIf(!HAS_SERVERS)('without a follower', () => {
     expect(await verify(url)).toMatchObject({ code: 8, found, changing: 0, truncated: false });
   });
 
-  it('accepts data that is about to expire, and skipped keys', async () => {
+  it('accepts data that is about to expire, and skipped keys', { tags: ['nightly'] }, async () => {
     const { redis, url } = await startRedis('8.8', '--databases', '32');
     await run(
       redis,
@@ -185,7 +185,9 @@ describe.skipIf(!HAS_SERVERS)('without a follower', () => {
     expect(stdout).toMatch(/missing: key "lost".*value: key "other".*: 2 differences/s);
   });
 
-  it('compares a renumbered database, and stops at 1,000 differences', async () => {
+  it('compares a renumbered database, and stops at 1,000 differences', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, url } = await startRedis('6.2');
     await run(redis, `MSET ${MANY}; SELECT 3; SET k v EX 999; SET lost v`);
     await run(ours, 'SET k v EX 999');
@@ -297,7 +299,7 @@ describe.skipIf(!HAS_SERVERS)('while following', () => {
     });
   }
 
-  it('compares every master of a Redis Cluster', async () => {
+  it('compares every master of a Redis Cluster', { tags: ['nightly'] }, async () => {
     const busPorts = [await freePort(), await freePort()];
     const start = (i: number) =>
       startRedis('8.8', '--cluster-enabled', 'yes', '--cluster-port', `${busPorts[i]}`);

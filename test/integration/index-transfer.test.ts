@@ -95,7 +95,7 @@ it('restores the indexes of a backup, and resolves conflicts as it is told', asy
   expect(await rkv.sandbox.rkv(cli(`backup ${online}`))).toMatchObject(failed(7, "'totals'"));
 });
 
-it('archives the indexes of every point', async () => {
+it('archives the indexes of every point', { tags: ['nightly'] }, async () => {
   await addOrders(rkv.target);
   await run(`FT.CREATE orders ${BY_STATUS}`);
   const archiver = rkv.sandbox.start(cli('backup follow archive --interval 200ms'));
@@ -138,7 +138,9 @@ it('archives the indexes of every point', async () => {
   }
 });
 
-it('imports the indexes of another rkv exactly, verifies them, and exports them', async () => {
+it('imports the indexes of another rkv exactly, verifies them, and exports them', {
+  tags: ['nightly'],
+}, async () => {
   const { nodes } = await rkv.sandbox.up(['-n', '1']);
   const address = nodes[0]!.addresses.redis!;
   const source = rkv.connect(Number(address.split(':')[1]));
@@ -255,7 +257,9 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
     expect(await matches('*')).toBe(3);
   });
 
-  it('follows aliases and filters, and verifies the dialect and the numbers of documents', async () => {
+  it('follows aliases and filters, and verifies the dialect and the numbers of documents', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, indexes, aliases, state, from } = await startSource();
     rkv.cleanups.push(() => rkv.client.admin.changeSettings({ searchDefaultDialect: null }));
     state.dialect = '2';
@@ -301,7 +305,9 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
     expect(await run('CONFIG GET search-default-dialect')).toContain('2');
   });
 
-  it('needs a cluster without indexes, and drops its own in an abort', async () => {
+  it('needs a cluster without indexes, and drops its own in an abort', {
+    tags: ['nightly'],
+  }, async () => {
     const { from } = await startSource();
     await run(`FT.CREATE own ${BY_TOTAL}`);
     const refusal = await rkv.migrate('follow', ...from);
@@ -314,7 +320,9 @@ describe.skipIf(!REDIS_SERVER)('following a source with indexes', () => {
     expect(await names()).toBe('');
   });
 
-  it('does not cut over with outdated indexes, unless the source is lost', async () => {
+  it('does not cut over with outdated indexes, unless the source is lost', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, state, from, stop } = await startSource();
     const importer = await rkv.startFollowing(from);
     state.dropsListRequests = true;

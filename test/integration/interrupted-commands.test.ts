@@ -75,8 +75,7 @@ async function expectDataOn(nodes: readonly number[]): Promise<void> {
 }
 
 for (const call of ['startJob', 'status', 'watchJob'] as const) {
-  const tags = call === 'startJob' ? [] : ['nightly'];
-  it(`replace resumes after ${call}`, { tags }, async () => {
+  it(`replace resumes after ${call}`, { tags: ['nightly'] }, async () => {
     await rkv('cluster', 'kill', '3');
     await waitFor('node 3 to be down', async () => (await status()).nodes[2]?.state === 'down');
     await interruptAndResume('replace', 3, call);

@@ -102,7 +102,7 @@ describe('jobs on four nodes', () => {
     return { slots: found.slots, nodes: found.members.map((member) => member.node).sort() };
   }
 
-  it('rejects invalid jobs with the right exit code', async () => {
+  it('rejects invalid jobs with the right exit code', { tags: ['nightly'] }, async () => {
     const refusals: [number, ...string[]][] = [
       [1, 'shard', 'split', '--shard', '9'],
       [2, 'shard', 'split', '--shard', '4', '--at', '14337'],
@@ -186,7 +186,9 @@ describe('jobs on four nodes', () => {
     ]);
   });
 
-  it('finishes a move after the leader and the target are killed', async () => {
+  it('finishes a move after the leader and the target are killed', {
+    tags: ['nightly'],
+  }, async () => {
     const writers = startWriters(client, 8, { valueBytes: 4096, prefix: 'dying' });
     await waitFor('some writes', () => writers.acknowledged.size > 500);
     const { leader } = (await client.admin.status()).shards[0] ?? expect.fail('no shard');

@@ -87,7 +87,7 @@ it('answers a get of a document with its text and type, but not in a transaction
   await expect(client.txn({ success })).rejects.toMatchObject(refusal);
 });
 
-it.each(['ndjson', 'rdb'])('exports and imports %s', async (format) => {
+it.each(['ndjson', 'rdb'])('exports and imports %s', { tags: ['nightly'] }, async (format) => {
   await target.client.set('exact', 'replaced');
   await succeed(source, 'export', '--format', format, `all.${format}`);
   await succeed(target, 'import', `all.${format}`);

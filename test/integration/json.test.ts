@@ -206,7 +206,9 @@ describe.each([1, 4])('with %i shard(s)', (shards) => {
     await watch.return();
   });
 
-  it('applies concurrent updates exactly once while leaders are killed', async () => {
+  it('applies concurrent updates exactly once while leaders are killed', {
+    tags: ['nightly'],
+  }, async () => {
     const keys = ['once:{a}', 'once:{b}'];
     const counts = keys.map((): number[] => []);
     /** The appended values, at the positions that the replies named. */

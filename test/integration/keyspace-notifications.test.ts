@@ -65,7 +65,9 @@ it('applies CONFIG SET to the next command on every shard', async () => {
   expect(await takeEvents()).toEqual(['x keymiss', 'y keymiss']);
 });
 
-it('reports contended cross-shard transactions and scripts once each', async () => {
+it('reports contended cross-shard transactions and scripts once each', {
+  tags: ['nightly'],
+}, async () => {
   const admin = clientOf(1);
   await admin.del(KEYS);
   await admin.config('SET', SETTING, 'KA');
@@ -82,7 +84,9 @@ it('reports contended cross-shard transactions and scripts once each', async () 
   expect(await takeEvents()).toEqual(Array(40).fill(['a incrby', 'b incrby']).flat());
 });
 
-it('keeps the setting across a restart, and reports blocking pops and other APIs', async () => {
+it('keeps the setting across a restart, and reports blocking pops and other APIs', {
+  tags: ['nightly'],
+}, async () => {
   const admin = clientOf(1);
   await admin.config('SET', SETTING, 'KA');
   await admin.quit();

@@ -62,7 +62,7 @@ describe('cluster up', () => {
     await sandbox.cluster(name);
   });
 
-  it('keeps two clusters isolated', async () => {
+  it('keeps two clusters isolated', { tags: ['nightly'] }, async () => {
     const [one, two] = [await sandbox.up(['-n', '1']), await sandbox.up(['-n', '1'])];
     await one.rkv('set', 'k', 'one');
     await two.rkv('set', 'k', 'two');
@@ -135,7 +135,7 @@ describe('cluster up', () => {
     expect((await sandbox.rkv(['get', 'kept', ...at])).stdout).toBe('yes\n');
   });
 
-  it('warns that two nodes get one replica per shard', async () => {
+  it('warns that two nodes get one replica per shard', { tags: ['nightly'] }, async () => {
     const name = sandbox.newName();
     const up = await sandbox.rkv(['cluster', 'up', '-n', '2', '-d', '--name', name]);
     expect(up.code).toBe(0);
@@ -167,7 +167,9 @@ async function startManually(): Promise<{ nodes: ChildProcess[]; addresses: stri
 }
 
 describe('manually started nodes', () => {
-  it('connect through --bootstrap, even after all addresses change', async () => {
+  it('connect through --bootstrap, even after all addresses change', {
+    tags: ['nightly'],
+  }, async () => {
     const initial = await startManually();
     for (const [i, endpoint] of initial.addresses.entries()) {
       const clientFlags = ['--endpoints', endpoint, '--timeout', '15s'];

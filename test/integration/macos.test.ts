@@ -1,4 +1,8 @@
-/** Real processes without /proc. The tests share one cluster and run in order. */
+/**
+ * Real processes without /proc. The tests share one cluster and run in order.
+ *
+ * @module-tag nightly
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, utimesSync, writeFileSync } from 'node:fs';

@@ -66,7 +66,7 @@ describe('membership changes', () => {
     expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('cleans up a local node that was removed through the API', async () => {
+  it('cleans up a local node that was removed through the API', { tags: ['nightly'] }, async () => {
     cluster = await sandbox.up(['-n', '2', '--shards', '1']);
     client = await connectToCluster(cluster);
     const drain = await client.admin.startJob({ kind: 'drain', node: 2 });
@@ -82,7 +82,9 @@ describe('membership changes', () => {
     expect((await cluster.rkv('node', 'remove', '2')).code).toBe(1);
   });
 
-  it('rejects the restart of a node that joined and was removed', async () => {
+  it('rejects the restart of a node that joined and was removed', {
+    tags: ['nightly'],
+  }, async () => {
     cluster = await sandbox.up(['-n', '1', '--shards', '1']);
     client = await connectToCluster(cluster);
     const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];

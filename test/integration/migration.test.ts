@@ -193,7 +193,9 @@ const exportedValues = (text: string): string[] =>
     .flatMap((line) => JSON.parse(line).value ?? []);
 
 describe.skipIf(!REDIS_SERVER)('from Redis', () => {
-  it('copies one moment of a busy server, and otherwise nothing', async () => {
+  it('copies one moment of a busy server, and otherwise nothing', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, url } = await startRedis('--repl-diskless-sync-delay', '0');
     await createBalances(redis);
     await redis.acl('SETUSER', 'reader', 'on', '>secret', '~*', '+@read', '+info');
@@ -265,7 +267,7 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await contents(target)).toEqual(expected);
   });
 
-  it('copies a string that exceeds the size of a value', async () => {
+  it('copies a string that exceeds the size of a value', { tags: ['nightly'] }, async () => {
     const { redis, url } = await startRedis();
     await redis.set('sparse', 'start', 'EX', 9999);
     await redis.setrange('sparse', 9 * MIB, 'end');
@@ -329,7 +331,7 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     );
   });
 
-  it('reads every master of a Redis Cluster', async () => {
+  it('reads every master of a Redis Cluster', { tags: ['nightly'] }, async () => {
     const busPorts = [await freePort(), await freePort()];
     const start = (i: number) =>
       startRedis('--cluster-enabled', 'yes', '--cluster-port', `${busPorts[i]}`);
@@ -353,7 +355,9 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     ).toMatchObject(failed(7, 'no common snapshot'));
   });
 
-  it('handles extra databases, oversized values and disabled commands', async () => {
+  it('handles extra databases, oversized values and disabled commands', {
+    tags: ['nightly'],
+  }, async () => {
     const { redis, url } = await startRedis(
       '--databases',
       '32',
@@ -442,7 +446,9 @@ for (const [file, flags, tags] of [
     expect(await readAll()).toEqual(expected);
   });
 
-it('exports one moment of several shards, beside a backup that it does not count as', async () => {
+it('exports one moment of several shards, beside a backup that it does not count as', {
+  tags: ['nightly'],
+}, async () => {
   await createBalances(target);
   const exportBalances = async () => expectBalanced(exportedValues((await rkv(['export'])).stdout));
   await whileWriting(transfer(target), async () => {
@@ -500,7 +506,9 @@ it('completes the batches and the large key that a split interrupts', async () =
 });
 
 // Last, because the cluster keeps its users.
-it('lets a user without the backup right export only keys that stay the same', async () => {
+it('lets a user without the backup right export only keys that stay the same', {
+  tags: ['nightly'],
+}, async () => {
   await target.acl('SETUSER', 'default', 'on', 'nopass', '~*', '&*', '+@all');
   await target.acl('SETUSER', 'reader', 'on', '>secret', '~*', '+@all', '-@dangerous');
   await target.acl('SETUSER', 'shop', 'on', '>secret', '~shop:*', '+@read', '+@transaction');

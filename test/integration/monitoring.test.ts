@@ -217,7 +217,9 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     for (const line of flushes()) expect(line).toMatch(/127\.0\.0\.1:\d+.*flush(db|all)/);
   });
 
-  it('alerts when the quorum is lost, and not for a single failure', async () => {
+  it('alerts when the quorum is lost, and not for a single failure', {
+    tags: ['nightly'],
+  }, async () => {
     await eventually('ALERTS{severity="critical"}').toEqual([]);
     await cluster.rkv('shard', 'transfer', '1', '--to', '2');
     await sandbox.rkv(['cluster', 'kill', '2', '--name', cluster.name]);

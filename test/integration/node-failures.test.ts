@@ -61,7 +61,7 @@ describe('three nodes', () => {
     expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('catches up a killed node after a manual restart', async () => {
+  it('catches up a killed node after a manual restart', { tags: ['nightly'] }, async () => {
     const name = ['--name', cluster.name];
     expect((await sandbox.rkv(['cluster', 'kill', '2', ...name])).code).toBe(0);
     for (let i = 0; i < 50; i++) await client.set(`k${i}`, `v${i}`);
@@ -113,7 +113,9 @@ describe('three nodes', () => {
 });
 
 describe('five nodes', () => {
-  it('keeps serving shards with a quorum after two nodes are killed', async () => {
+  it('keeps serving shards with a quorum after two nodes are killed', {
+    tags: ['nightly'],
+  }, async () => {
     const cluster = await sandbox.up(['-n', '5']);
     const name = ['--name', cluster.name];
     const client = await connectToCluster(cluster);

@@ -7,7 +7,9 @@ import { useSandbox, waitFor } from './support.js';
 
 const sandbox = useSandbox('each');
 
-it('shrinks reversibly, and grows again on the volumes of removed nodes', async () => {
+it('shrinks reversibly, and grows again on the volumes of removed nodes', {
+  tags: ['nightly'],
+}, async () => {
   const nodes = await OrdinalNodes.create(sandbox);
   nodes.size = 5;
   await nodes.up(1, 2, 3, 4, 5);

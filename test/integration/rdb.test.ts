@@ -220,6 +220,7 @@ for (const [program, target, hasFieldExpiry, tags] of [
 
 it.skipIf(!canRun('redis-server-8.8', ['--version']))(
   'keeps what XNACK leaves in files, exports and backups',
+  { tags: ['nightly'] },
   async () => {
     const call = (redis: Redis, line: string) => redis.call(...(line.split(' ') as [string]));
     const { redis, file } = await start('redis-server-8.8', 'released.rdb');

@@ -194,7 +194,9 @@ describe('a node that is killed', () => {
     }
   });
 
-  it('INCR through ioredis without retries: acknowledged ≤ value ≤ attempted', async () => {
+  it('INCR through ioredis without retries: acknowledged ≤ value ≤ attempted', {
+    tags: ['nightly'],
+  }, async () => {
     const client = new Redis(portOf('redis', 1), { maxRetriesPerRequest: 0 });
     client.on('error', () => undefined);
     const counted = { acknowledged: 0, attempted: 0 };
@@ -281,7 +283,9 @@ describe.skipIf(!REDIS_BENCHMARK)(
       }
     }
 
-    it('completes its default tests without an error', () => runDefaultTests(60));
+    it('completes its default tests without an error', { tags: ['nightly'] }, () =>
+      runDefaultTests(60),
+    );
     it('completes them with 600 requests each', { tags: ['nightly'] }, () => runDefaultTests(600));
   },
 );

@@ -99,7 +99,9 @@ describe.skipIf(!hasServer(REDIS_8))('compared with Redis 8', () => {
   });
 });
 
-it('runs pipelined scripts in order, each with its own outcome', async () => {
+it('runs pipelined scripts in order, each with its own outcome', {
+  tags: ['nightly'],
+}, async () => {
   const client = clientOf(1);
   const increment = "return redis.call('incr', 'undeclared')";
   const scripts = numbers(100).map(() => increment);
@@ -226,7 +228,7 @@ describe('blocking commands', () => {
     expect(popped.sort()).toEqual(numbers(200).sort());
   });
 
-  it('keeps waiting through a split, a move and a failover', async () => {
+  it('keeps waiting through a split, a move and a failover', { tags: ['nightly'] }, async () => {
     const keys = numbers(16).map((i) => `survivor:${i}`);
     const popped = Promise.all(keys.map((key) => clientOf(1).blpop(key, 0)));
     await waitForBlocked(keys.length);

@@ -170,7 +170,9 @@ describe('node-redis', () => {
     expect(await client.get('own:0')).toBeNull();
   });
 
-  it('sees writes through every API, expiry, FLUSHDB and a restore', async () => {
+  it('sees writes through every API, expiry, FLUSHDB and a restore', {
+    tags: ['nightly'],
+  }, async () => {
     const [client, grpc, writer] = await Promise.all([
       cachingClient(1),
       adminClient(),
@@ -199,7 +201,10 @@ describe('node-redis', () => {
     }
   });
 
-  it('converges after random writes, a split, a merge, a partition and a leader kill', async () => {
+  it('converges after random writes, a split, a merge, a partition and a leader kill', {
+    tags: ['nightly'],
+    timeout: 240_000,
+  }, async () => {
     const random = createPrng(1);
     const keys = Array.from({ length: 200 }, (_, i) => `random:${i}`);
     const readers = await Promise.all([1, 1, 2, 3].map(cachingClient));
@@ -262,7 +267,7 @@ describe('node-redis', () => {
       };
       await vi.waitFor(isCurrent, { timeout: 30_000, interval: 200 });
     }
-  }, 240_000);
+  });
 
   it('empties its cache while its node is cut off', async () => {
     const client = await cachingClient(2);

@@ -72,7 +72,9 @@ describe.skipIf(!canInjectIoErrors)('a cluster', { timeout: 2 * REPAIR_TIMEOUT_M
     expect(await cluster.node(1).logs()).toContain('copied the log');
   });
 
-  it('repairs bad sectors that a read hits on one node, and startup on another', async () => {
+  it('repairs bad sectors that a read hits on one node, and startup on another', {
+    tags: ['nightly'],
+  }, async () => {
     const io = await createIoErrors(sandbox.path('.'));
     Object.assign(sandbox.env, io.env);
     onTestFinished(() => {

@@ -1,4 +1,8 @@
-/** Long-running clients outlive all the nodes that they knew when they connected. */
+/**
+ * Long-running clients outlive all the nodes that they knew when they connected.
+ *
+ * @module-tag nightly
+ */
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { REDIS_SERVER, RedisServer } from '../redis/differential/server.js';

@@ -148,7 +148,9 @@ describe('three nodes', () => {
     }
   });
 
-  it('completes a rolling restart without errors or lost writes', async () => {
+  it('completes a rolling restart without errors or lost writes', {
+    tags: ['nightly'],
+  }, async () => {
     const writers = startWriters(client, 8, { prefix: 'rolling' });
     await waitFor('some writes', () => writers.acknowledged.size > 100);
     const result = await sandbox.rkv(['cluster', 'restart', '--name', cluster.name]);

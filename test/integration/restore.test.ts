@@ -181,8 +181,11 @@ async function interruptAtEachStep(
 it('completes a full restore after an interruption at any step', () =>
   interruptAtEachStep('full', full(), 'old'));
 
-it('completes an online restore that keeps keys after an interruption at any step', () =>
-  interruptAtEachStep('online', online('keep'), 'new'));
+it(
+  'completes an online restore that keeps keys after an interruption at any step',
+  { tags: ['nightly'] },
+  () => interruptAtEachStep('online', online('keep'), 'new'),
+);
 
 it('completes an online restore that replaces keys after an interruption at any step', () =>
   interruptAtEachStep('online', online('replace'), 'old'));
@@ -204,7 +207,9 @@ const findings = async (): Promise<Finding[]> =>
 const findingOf = async (kind: Finding['kind']) =>
   (await findings()).find((it) => it.kind === kind);
 
-it('reports an interrupted online restore, and copies that cluster only on request', async () => {
+it('reports an interrupted online restore, and copies that cluster only on request', {
+  tags: ['nightly'],
+}, async () => {
   await interrupt(13, online('keep'));
   expect(await runCommand(Health, endpoints())).toMatchObject({
     code: 0,

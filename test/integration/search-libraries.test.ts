@@ -47,9 +47,13 @@ function testLibraries(nodes: string, shards: string): void {
   });
 
   // The checkpointers call KEYS, which the cluster client of node-redis 4 lacks.
-  it.for(LIBRARIES)('runs %s with a cluster client', async (library, { signal }) => {
-    await run(library, 'cluster', signal);
-  });
+  it.for(LIBRARIES)(
+    'runs %s with a cluster client',
+    { tags: ['nightly'] },
+    async (library, { signal }) => {
+      await run(library, 'cluster', signal);
+    },
+  );
 
   it("passes LangGraph's validation of its checkpointer", { tags: ['nightly'] }, async ({
     signal,

@@ -175,16 +175,17 @@ function testFaults(allClients: string[]): void {
       return () => rkv('cluster', 'restart', id);
     }));
 
-  it('resume after a partition', () =>
+  it('resume after a partition', { tags: ['nightly'] }, () =>
     survive(async (id) => {
       const links = without(id).flatMap((other) => [
         { from: id, to: other },
         { from: other, to: id },
       ]);
       return partition(links);
-    }));
+    }),
+  );
 
-  it('leave a node that is drained', () =>
+  it('leave a node that is drained', { tags: ['nightly'] }, () =>
     survive(async (id) => {
       await rkv('node', 'drain', id);
       const isIdle = (line: string) => /cmd=(p?subscribe|ping|client)/.test(line);
@@ -196,7 +197,8 @@ function testFaults(allClients: string[]): void {
           .every(isIdle),
       );
       return () => undefined;
-    }));
+    }),
+  );
 }
 
 describe('four nodes', () => {
@@ -298,7 +300,7 @@ describe('client libraries and job queues', { tags: ['nightly'], skip: !hasCeler
   testFaults([...LIBRARIES, ...JOB_QUEUES]);
 });
 
-it('works with TLS, a restricted user and another master name', async () => {
+it('works with TLS, a restricted user and another master name', { tags: ['nightly'] }, async () => {
   sandbox.env.RKV_SENTINEL_MASTER_NAME = 'shop';
   cluster = await sandbox.up(['--secure', '-n', '3', '--shards', '1']);
   expect(cluster).toMatchObject({ sentinelMasterName: 'shop' });

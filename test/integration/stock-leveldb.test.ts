@@ -16,31 +16,35 @@ const BREAK_PATCHED_BINARY = `
     return dlopen(module, path);
   };`;
 
-it.skipIf(!HAS_PATCH)('refuses compressed stores untouched, until told otherwise', async () => {
-  const { name, dir, rkv } = await sandbox.up(['-n', '2', '--shards', '1']);
-  await rkv('set', 'k', 'v');
-  await sandbox.rkv(['cluster', 'down', '--name', name]);
-  const dataDir = join(dir, 'node-1');
-  const db = join(dataDir, 'db');
-  const listFiles = () => readdirSync(db).map((file) => [file, statSync(join(db, file)).mtimeMs]);
-  const before = listFiles();
-  writeFileSync(sandbox.path('break.cjs'), BREAK_PATCHED_BINARY);
-  sandbox.env.NODE_OPTIONS = `--require ${sandbox.path('break.cjs')}`;
+it.skipIf(!HAS_PATCH)(
+  'refuses compressed stores untouched, until told otherwise',
+  { tags: ['nightly'] },
+  async () => {
+    const { name, dir, rkv } = await sandbox.up(['-n', '2', '--shards', '1']);
+    await rkv('set', 'k', 'v');
+    await sandbox.rkv(['cluster', 'down', '--name', name]);
+    const dataDir = join(dir, 'node-1');
+    const db = join(dataDir, 'db');
+    const listFiles = () => readdirSync(db).map((file) => [file, statSync(join(db, file)).mtimeMs]);
+    const before = listFiles();
+    writeFileSync(sandbox.path('break.cjs'), BREAK_PATCHED_BINARY);
+    sandbox.env.NODE_OPTIONS = `--require ${sandbox.path('break.cjs')}`;
 
-  const recover = ['recover', 'plan', dataDir];
-  for (const args of [['cluster', 'up', '-d', '--name', name], recover]) {
-    expect(await sandbox.rkv(args)).toMatchObject({
-      code: 2,
-      stderr: expect.stringMatching(/wrong ELF class.*RKV_ALLOW_STOCK_LEVELDB=true/),
-    });
-  }
-  expect(listFiles()).toEqual(before);
+    const recover = ['recover', 'plan', dataDir];
+    for (const args of [['cluster', 'up', '-d', '--name', name], recover]) {
+      expect(await sandbox.rkv(args)).toMatchObject({
+        code: 2,
+        stderr: expect.stringMatching(/wrong ELF class.*RKV_ALLOW_STOCK_LEVELDB=true/),
+      });
+    }
+    expect(listFiles()).toEqual(before);
 
-  sandbox.env.RKV_ALLOW_STOCK_LEVELDB = 'true';
-  expect(await sandbox.rkv(recover)).toMatchObject({ code: 0 });
-  await sandbox.up([], name);
-  expect((await rkv('get', 'k')).stdout.trim()).toBe('v');
-});
+    sandbox.env.RKV_ALLOW_STOCK_LEVELDB = 'true';
+    expect(await sandbox.rkv(recover)).toMatchObject({ code: 0 });
+    await sandbox.up([], name);
+    expect((await rkv('get', 'k')).stdout.trim()).toBe('v');
+  },
+);
 
 it('refuses the stock LevelDB for a new store, except in a local cluster', async () => {
   writeFileSync(sandbox.path('break.cjs'), BREAK_PATCHED_BINARY);

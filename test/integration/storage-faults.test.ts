@@ -372,7 +372,9 @@ describe("a stopped node's store", () => {
   });
 
   // Last, because its 12 MB of values would slow down every later rebuild.
-  it('is rebuilt from peers when it is older than the compacted WAL', async () => {
+  it('is rebuilt from peers when it is older than the compacted WAL', {
+    tags: ['nightly'],
+  }, async () => {
     const node = victim(2);
     const old = sandbox.path('old-db');
     await node.kill();

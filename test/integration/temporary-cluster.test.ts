@@ -209,17 +209,21 @@ describe.runIf(process.platform === 'linux')('interrupting a command', () => {
   }
 });
 
-it.runIf(canSwitchUser)('runs a cluster as a user without a passwd entry', async () => {
-  chmodSync(dir, 0o1777);
-  const up = await rkv(
-    ['cluster', 'start', '-d', '-n', '1', '--ports', 'auto'],
-    {},
-    CONTAINER_USER,
-  );
-  const down = await rkv(['cluster', 'stop', '--wipe'], { HOME: '/' }, CONTAINER_USER);
-  expect(up.stderr).toContain('set RKV_HOME to keep the data');
-  expect([up.exitCode, down.exitCode]).toEqual([0, 0]);
-});
+it.runIf(canSwitchUser)(
+  'runs a cluster as a user without a passwd entry',
+  { tags: ['nightly'] },
+  async () => {
+    chmodSync(dir, 0o1777);
+    const up = await rkv(
+      ['cluster', 'start', '-d', '-n', '1', '--ports', 'auto'],
+      {},
+      CONTAINER_USER,
+    );
+    const down = await rkv(['cluster', 'stop', '--wipe'], { HOME: '/' }, CONTAINER_USER);
+    expect(up.stderr).toContain('set RKV_HOME to keep the data');
+    expect([up.exitCode, down.exitCode]).toEqual([0, 0]);
+  },
+);
 
 it('completes commands in bash', async () => {
   const env = { HOME: dir };

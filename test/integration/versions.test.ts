@@ -109,6 +109,7 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
 });
 
 it('rolls back a held upgrade under writes, but not a finished one', {
+  tags: ['nightly'],
   timeout: 600_000,
 }, async () => {
   const serve = await threeNodes();
@@ -162,7 +163,9 @@ it('rolls back a held upgrade under writes, but not a finished one', {
   }
 });
 
-it('starts a new cluster at the latest version, whose backup a held cluster refuses', async () => {
+it('starts a new cluster at the latest version, whose backup a held cluster refuses', {
+  tags: ['nightly'],
+}, async () => {
   const refusal = `needs cluster version ${CURRENT + 1}, but the cluster is at ${INITIAL_CLUSTER_VERSION}`;
   const backup = (node: Running, ...args: string[]) =>
     sandbox.rkv(['backup', ...args, '--endpoints', node.grpc]);

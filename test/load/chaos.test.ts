@@ -64,7 +64,7 @@ describe('a cluster with four shards', () => {
     expect(await everyKey()).toBe(keys);
   });
 
-  it('stays linearizable through the Redis protocol', async () => {
+  it('stays linearizable through the Redis protocol', { tags: ['nightly'] }, async () => {
     const keys = await everyKey();
     const history = sandbox.path('history.jsonl');
     const args = ['chaos', '--name', cluster.name, '--via', 'redis', '--duration', DURATION];
@@ -89,7 +89,7 @@ describe('a cluster with four shards', () => {
   });
 });
 
-it('a cluster with one shard stays linearizable', async () => {
+it('a cluster with one shard stays linearizable', { tags: ['nightly'] }, async () => {
   const { name } = await sandbox.up(['--proxied', '--shards', '1']);
   const args = ['chaos', '--name', name, '--via', 'redis', '--duration', DURATION, '--seed', '8'];
   const result = await sandbox.rkv([...args, '--verify', '--json']);

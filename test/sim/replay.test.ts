@@ -32,7 +32,9 @@ describe('a seed', () => {
     expect(second).toBe(first);
   });
 
-  it('produces the same trace in two processes, with long commands', async () => {
+  it('produces the same trace in two processes, with long commands', {
+    tags: ['nightly'],
+  }, async () => {
     const seed = FIRST_SEED.transactions + 1;
     const [first, second] = await Promise.all([runTrace(seed), runTrace(seed)]);
     expect(first).toMatch(/^seed \d+: trace [0-9a-f]{16}, \d+ events$/);

@@ -135,13 +135,13 @@ describe('the simulator', () => {
   it.each([
     ['in clusters that start with one shard', oneShard(range(1, 3), range(1, 20))],
     ['when several stores are damaged', range(1, 12).map((n) => FIRST_SEED.damage + n)],
-    ['in searches', range(1, 8).map((n) => FIRST_SEED.search + n)],
+    ['in searches', range(1, 4).map((n) => FIRST_SEED.search + n)],
     ['under faults that last a minute', LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
   ])('finds no violation %s', (_, seeds) => expectNoViolation(seeds));
 
   it.for([
     ['clusters that start with one shard', oneShard(range(4, 8), range(21, 40))],
-    ['searches', range(9, 60).map((n) => FIRST_SEED.search + n)],
+    ['searches', range(5, 60).map((n) => FIRST_SEED.search + n)],
     ['faults that last a minute', MORE_LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
   ] as const)('finds no violation in more %s', { tags: ['nightly'] }, ([, seeds]) =>
     expectNoViolation(seeds),

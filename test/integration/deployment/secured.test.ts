@@ -55,17 +55,21 @@ beforeAll(async () => {
   return () => releaseBasePort(port);
 });
 
-it.runIf(canRun('prometheus', ['--version']))('is scraped by Prometheus', async () => {
-  write('prometheus.yaml', withNodes(read('configs/monitoring/prometheus-tls.yaml'), 'http'));
-  write('alerts.yaml', read('configs/monitoring/alerts.yaml'));
-  write('metrics-password', `${PASSWORD}\n`);
-  const address = `127.0.0.1:${port + 1}`;
-  start('prometheus', ['--config.file=prometheus.yaml', `--web.listen-address=${address}`]);
-  const query = 'count(rkv_tls_certificate_expiry_time_seconds>time())';
-  await waitFor('three scrapes', async () =>
-    (await (await fetch(`http://${address}/api/v1/query?query=${query}`)).text()).includes('"3"'),
-  );
-});
+it.runIf(canRun('prometheus', ['--version']))(
+  'is scraped by Prometheus',
+  { tags: ['nightly'] },
+  async () => {
+    write('prometheus.yaml', withNodes(read('configs/monitoring/prometheus-tls.yaml'), 'http'));
+    write('alerts.yaml', read('configs/monitoring/alerts.yaml'));
+    write('metrics-password', `${PASSWORD}\n`);
+    const address = `127.0.0.1:${port + 1}`;
+    start('prometheus', ['--config.file=prometheus.yaml', `--web.listen-address=${address}`]);
+    const query = 'count(rkv_tls_certificate_expiry_time_seconds>time())';
+    await waitFor('three scrapes', async () =>
+      (await (await fetch(`http://${address}/api/v1/query?query=${query}`)).text()).includes('"3"'),
+    );
+  },
+);
 
 it.runIf(canRun('nginx', ['-v']))('serves HTTP behind nginx', async () => {
   const location = /(?<=```nginx\n)[^`]+/
@@ -91,7 +95,7 @@ it.runIf(canRun('nginx', ['-v']))('serves HTTP behind nginx', async () => {
 
 const hasRestic = canRun('restic', ['backup', '--stdin-from-command', '--help']);
 
-it.runIf(hasRestic)("is backed up by the timer's commands", async () => {
+it.runIf(hasRestic)("is backed up by the timer's commands", { tags: ['nightly'] }, async () => {
   const variables = /rkv-backup\.env <<'END'\n(.*?)\nEND/s
     .exec(read('docs/guide/backup.md'))![1]!
     .replace('/etc/rkv-backup-ca.crt', 'ca.crt')

@@ -350,15 +350,16 @@ describe.each([
   ['on the event loop', MAX_STEPS, 22],
   ['in a worker', 1, 8],
 ])('%s', (_, steps, cases) => {
-  it('survives the limits on depth, counts, names and numbers', () =>
+  const tags = steps === MAX_STEPS ? [] : ['nightly'];
+  it('survives the limits on depth, counts, names and numbers', { tags }, () =>
     fuzz(
       LIMITS.filter(({ isLarge }) => !isLarge),
       cases,
       steps,
-    ));
+    ),
+  );
 
-  const tags = steps === MAX_STEPS ? [] : ['nightly'];
-  it('survives the limits on size', { tags }, () =>
+  it('survives the limits on size', { tags: ['nightly'] }, () =>
     fuzz(
       LIMITS.filter(({ isLarge }) => isLarge),
       2,
