@@ -333,19 +333,32 @@ export class Tree {
     }
   }
 
-  /** Like `select`, but copies each leaf once instead of each name and value. Reuses the view. */
-  forEach(start: number, end: number, visit: (element: ElementView) => void): void {
+  /**
+   * Like `select`, but copies each leaf once instead of each name and value. Reuses the view.
+   *
+   * @param visit - Returns false to end the iteration.
+   */
+  forEach(
+    start: number,
+    end: number,
+    visit: (element: ElementView) => unknown,
+    reverse = false,
+  ): void {
     const view = new ElementView();
-    for (const { cell, count, scan } of this.#leaves(start, end, false)) {
+    const offsets: number[] = [];
+    for (const { cell, count, scan } of this.#leaves(start, end, reverse)) {
       const offset = cell.end;
-      const bytes = fromByteKey(cell.cells.slice(offset, cell.skip(count)));
-      cell.end = offset;
-      for (let i = 0; i < count && cell.next(); i++, scan.readCount++) {
+      let found = 0;
+      while (found < count && cell.next()) offsets[found++] = cell.start;
+      const bytes = fromByteKey(cell.cells.slice(offset, cell.end));
+      for (let i = 0; i < found; i++, scan.readCount++) {
+        cell.end = offsets[reverse ? found - 1 - i : i] as number;
+        cell.next();
         if (cell.isTruncated) view.name.set(fromByteKey(this.#name(cell)));
         else view.name.set(bytes, cell.nameStart - offset, cell.valueStart - offset);
         if (cell.isOutOfLine) view.value.set(this.#value(cell));
         else view.value.set(bytes, cell.valueStart - offset, cell.end - offset);
-        visit(view);
+        if (visit(view) === false) return;
       }
     }
   }
