@@ -7,7 +7,7 @@ import { databaseFlag, SessionCommand } from '../src/cli/exec/session-command.js
 import { runUntilSignal } from '../src/cli/exit.js';
 import { replyJson } from '../src/cli/reply-view.js';
 import type { RkvError } from '../src/common/errors.js';
-import { type CommandSpec, keyIndexes } from '../src/kv/commands/spec.js';
+import { type CommandSpec, keyIndexes } from '../src/kv/spec/spec.js';
 
 /** Hides a leading dash from oclif. A real argument cannot contain NUL. */
 const ESCAPE = '\0';

@@ -12,7 +12,7 @@ import {
   transferTimeoutFlag,
   withTransferProgress,
 } from '../src/cli/transfer.js';
-import { RDB_VERSIONS } from '../src/kv/encodings/rdb-object.js';
+import { RDB_VERSIONS } from '../src/kv/types/rdb/rdb-object.js';
 import type { ExportOptions } from '../src/tools/migrate/export.js';
 
 export default class Export extends ClientCommand<typeof Export> {

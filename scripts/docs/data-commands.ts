@@ -1,5 +1,5 @@
-import { isWrite } from '../../src/kv/commands/spec.js';
 import { COMMAND_TABLE } from '../../src/kv/commands/table.js';
+import { isWrite } from '../../src/kv/spec/spec.js';
 import { inlineCode, markdownTable } from '../lib/markdown.js';
 
 /** Returns the Markdown blocks of docs/reference/data-commands.md. */

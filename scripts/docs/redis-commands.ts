@@ -1,5 +1,5 @@
-import type { CommandGroup } from '../../src/kv/commands/spec.js';
-import { UNSUPPORTED_COMMANDS, UNSUPPORTED_MODULES } from '../../src/kv/commands/unsupported.js';
+import type { CommandGroup } from '../../src/kv/spec/spec.js';
+import { UNSUPPORTED_COMMANDS, UNSUPPORTED_MODULES } from '../../src/kv/spec/unsupported.js';
 import { RESP_SPECS, SENTINEL_PORT_SPECS } from '../../src/redis/commands/table.js';
 import type { RespSpec } from '../../src/redis/registry.js';
 import { markdownTable } from '../lib/markdown.js';

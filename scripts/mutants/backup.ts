@@ -55,7 +55,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
       ...NO_DRAINING,
       // The confirmation alone would reject the view: its read waits for the chunks, and each
       // chunk raises the revision.
-      { file: 'src/kv/reader.ts', find: 'table.chunkedIntents(),', replace: '' },
+      { file: 'src/kv/reads/reader.ts', find: 'table.chunkedIntents(),', replace: '' },
       NO_CONFIRMATION,
       { file: PART, find: '?.locks.chunkedIntents().length', replace: ' === undefined' },
     ],

@@ -1,7 +1,7 @@
 import type { Detector, Mutant } from './mutant.js';
 
 const COMPANIONS = 'src/kv/companions.ts';
-const BUFFERED_TXN = 'src/kv/handler/buffered-txn.ts';
+const BUFFERED_TXN = 'src/kv/execution/buffered-txn.ts';
 const TRANSACTION = 'src/cluster/txn/transaction.ts';
 const WORKER_RUNNER = 'src/cluster/txn/long/worker-runner.ts';
 
@@ -113,7 +113,7 @@ export const COMPANION_MUTANTS: readonly Mutant[] = [
   mutant(
     'the net deletion is dropped',
     [
-      'src/kv/handler/execute.ts',
+      'src/kv/execution/execute.ts',
       'writes, keySetChanges: txn.keySetChanges };',
       "writes: [txn.mutations.filter(({ kind }) => kind !== 'delete')] };",
     ],

@@ -66,7 +66,7 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
         replace: 'this.#state = stateMachine.state; stateMachine.state.proposed = this.#proposed;',
       },
       {
-        file: 'src/kv/reader.ts',
+        file: 'src/kv/reads/reader.ts',
         find: 'this.#state, null,',
         replace: 'this.#state, this.#state.proposed ?? null,',
       },

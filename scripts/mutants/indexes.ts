@@ -110,7 +110,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query ignores intents',
     edits: [
       {
-        file: 'src/kv/search/query/shard-searches.ts',
+        file: 'src/kv/reads/shard-searches.ts',
         find: 'awaited.length > 0 &&',
         replace: 'false &&',
       },
@@ -121,7 +121,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query includes every commit while it waits',
     edits: [
       {
-        file: 'src/kv/search/query/open-transactions.ts',
+        file: 'src/kv/reads/open-transactions.ts',
         find: 'if (attempts.has(id)) view.include(keys);',
         replace: 'view.include(keys);',
       },
@@ -132,7 +132,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query sees a long command half applied',
     edits: [
       {
-        file: 'src/kv/search/query/open-transactions.ts',
+        file: 'src/kv/reads/open-transactions.ts',
         find: '...locks.chunkedIntents(),',
         replace: '',
       },
@@ -143,7 +143,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query omits a key that a long command renews',
     edits: [
       {
-        file: 'src/kv/search/query/open-transactions.ts',
+        file: 'src/kv/reads/open-transactions.ts',
         find: '...locks.locksOnExpiredKeys(now).filter(locksCoveredKey),',
         replace: '',
       },
@@ -165,7 +165,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query matches an expired field',
     edits: [
       {
-        file: 'src/kv/search/query/shard-source.ts',
+        file: 'src/kv/reads/index-source.ts',
         find: 'dueBy(this.#logTime, fieldsExpireAt, alive)',
         replace: 'dueBy(0, fieldsExpireAt, alive)',
       },
@@ -242,7 +242,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a query counts an expired key',
     edits: [
       {
-        file: 'src/kv/search/query/shard-source.ts',
+        file: 'src/kv/reads/index-source.ts',
         find: 'view.withoutBits(expired)',
         replace: 'view',
       },
@@ -286,7 +286,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index: a shard accepts an outdated catalog',
     edits: [
       {
-        file: 'src/kv/search/query/shard-searches.ts',
+        file: 'src/kv/reads/shard-searches.ts',
         find: 'return isCurrent ? null :',
         replace: 'return true ? null :',
       },

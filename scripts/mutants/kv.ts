@@ -62,7 +62,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: expiry uses read time instead of log time',
     edits: [
       {
-        file: 'src/kv/evaluation/shard-source.ts',
+        file: 'src/kv/source/shard-source.ts',
         find: "this.#logTimeSynced ? false : this.#interrupt({ kind: 'needs-time' })",
         replace: 'true',
       },
@@ -96,7 +96,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: transaction starts before WATCH is checked',
     edits: [
       {
-        file: 'src/kv/handler/buffered-txn.ts',
+        file: 'src/kv/execution/buffered-txn.ts',
         find: 'return NULL_ARRAY;',
         replace:
           '{ if (members[0]) this.#withSavepoint(() => this.#runMember(members[0]!)); return NULL_ARRAY; }',
@@ -149,7 +149,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: field expiry ignored',
     edits: [
       {
-        file: 'src/kv/handler/buffered-txn.ts',
+        file: 'src/kv/execution/buffered-txn.ts',
         find: 'this.source.isExpired(expiresAt)',
         replace: 'false',
       },

@@ -2,7 +2,7 @@ import type { Mutant, SimulatorDetector } from './mutant.js';
 
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 const PARTICIPANT = 'src/kv/participant/participant.ts';
-const LOCK_TABLE = 'src/kv/participant/lock-table.ts';
+const LOCK_TABLE = 'src/kv/locks/lock-table.ts';
 const CHUNKS = 'src/cluster/txn/long/chunks.ts';
 
 const mutant = (name: string, file: string, find: string, replace: string): Mutant => ({

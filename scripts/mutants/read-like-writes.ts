@@ -5,7 +5,7 @@
 import type { Detector, Mutant } from './mutant.js';
 
 const ROUTER = 'src/cluster/router/shard-request.ts';
-const EXECUTE = 'src/kv/handler/execute.ts';
+const EXECUTE = 'src/kv/execution/execute.ts';
 const EVALUATOR = 'src/kv/evaluation/evaluator.ts';
 const WRITE_QUEUE = 'src/raftstore/replica/write-queue.ts';
 

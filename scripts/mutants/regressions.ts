@@ -39,7 +39,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'regression: a scan sees a key expire under a newer intent',
     edits: [
       {
-        file: 'src/kv/reader.ts',
+        file: 'src/kv/reads/reader.ts',
         find: 'this.#locksExpiredKey(lock, now)',
         replace: 'false',
       },

@@ -11,7 +11,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
         replace: 'request.primaryBucket;',
       },
       {
-        file: 'src/kv/evaluation/shard-source.ts',
+        file: 'src/kv/source/shard-source.ts',
         find: '!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey()',
         replace: 'false) this.#onForeignKey()',
       },
@@ -44,7 +44,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'shard: range epoch not checked on read',
     edits: [
       {
-        file: 'src/kv/reader.ts',
+        file: 'src/kv/reads/reader.ts',
         find: 'coveredBuckets(bucketRange(read), state.descriptor.range)',
         replace: 'state.descriptor.range',
       },

@@ -14,7 +14,7 @@ const SEEDS: SimulatorDetector = {
 };
 
 const PARTICIPANT = 'src/kv/participant/participant.ts';
-const LOCK_TABLE = 'src/kv/participant/lock-table.ts';
+const LOCK_TABLE = 'src/kv/locks/lock-table.ts';
 const QUEUE = 'src/cluster/txn/group-commit.ts';
 const TRANSACTION = 'src/cluster/txn/transaction.ts';
 
@@ -51,7 +51,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     name: 'shared locks: a single-shard write changes a shared key',
     edits: [
       {
-        file: 'src/kv/evaluation/shard-source.ts',
+        file: 'src/kv/source/shard-source.ts',
         find: 'this.#hasReadLockedKey = true;',
         replace: '',
       },
@@ -62,7 +62,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     name: 'shared locks: a single-shard write cannot read a shared key',
     edits: [
       {
-        file: 'src/kv/evaluation/shard-source.ts',
+        file: 'src/kv/source/shard-source.ts',
         find: 'exclusive === undefined ||',
         replace: '',
       },
@@ -84,7 +84,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     name: 'shared locks: a divided intent loses them',
     edits: [
       {
-        file: 'src/kv/participant/intent.ts',
+        file: 'src/kv/entry/intent.ts',
         find: 'partOf(id)?.sharedKeys.push(id)',
         replace: 'partOf(id)',
       },
@@ -95,7 +95,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     name: 'shared locks: a stored intent loses them',
     edits: [
       {
-        file: 'src/kv/participant/intent.ts',
+        file: 'src/kv/entry/intent.ts',
         find: "sharedKeys.length > 0 ? 'shared' : state",
         replace: 'state',
       },
@@ -147,7 +147,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'shared locks: a scan does not wait for them',
-    edits: [{ file: 'src/kv/participant/lock-scope.ts', find: '+ sharedKeys.length', replace: '' }],
+    edits: [{ file: 'src/kv/locks/lock-scope.ts', find: '+ sharedKeys.length', replace: '' }],
     caughtBy: [shardTest('blocks reads, scans'), scenario('wait for a shared intent')],
   },
   {
@@ -162,7 +162,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "shared locks: readers overtake a writer in the leader's queue",
-    edits: [{ file: 'src/kv/participant/lock-scope.ts', find: '|| shared.has(key)', replace: '' }],
+    edits: [{ file: 'src/kv/locks/lock-scope.ts', find: '|| shared.has(key)', replace: '' }],
     caughtBy: [scenario('readers starve')],
   },
   {

@@ -32,7 +32,7 @@ const flushTest = (test: string): TestDetector => ({
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 
 const PARTICIPANT = 'src/kv/participant/participant.ts';
-const TIMESTAMP_CACHE = 'src/kv/evaluation/timestamp-cache.ts';
+const TIMESTAMP_CACHE = 'src/kv/source/timestamp-cache.ts';
 
 /** Violations of the invariants in docs/internals/transactions.md. */
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
@@ -100,7 +100,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: reads ignore locks',
     edits: [
       {
-        file: 'src/kv/reader.ts',
+        file: 'src/kv/reads/reader.ts',
         find: 'source.begin(time, this.#shard.locks)',
         replace: 'source.begin(time, null)',
       },
@@ -111,7 +111,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: a reader sees a key expire under an intent that has read it',
     edits: [
       {
-        file: 'src/kv/evaluation/shard-source.ts',
+        file: 'src/kv/source/shard-source.ts',
         find: 'firstExpiry(version) > this.now',
         replace: 'true',
       },
@@ -211,7 +211,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: "transactions: keys are listed at the shard's time",
     edits: [
       {
-        file: 'src/kv/reader.ts',
+        file: 'src/kv/reads/reader.ts',
         find: "'asOf' in work ? work.asOf : undefined",
         replace: 'undefined',
       },
@@ -276,7 +276,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: a read passes the intent of a flush',
     edits: [
       {
-        file: 'src/kv/participant/lock-table.ts',
+        file: 'src/kv/locks/lock-table.ts',
         find: ' || isFlushed(lock.flushes, ref.database)',
         replace: '',
       },

@@ -42,7 +42,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
     name: 'trees: proposed pages not consulted',
     edits: [
       {
-        file: 'src/kv/evaluation/shard-source.ts',
+        file: 'src/kv/source/shard-source.ts',
         find: 'this.#proposed?.pages.get(tree, page.id) ??',
         replace: '',
       },

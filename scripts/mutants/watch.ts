@@ -27,7 +27,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     name: 'watch: compaction leaves a silent gap',
     edits: [
       {
-        file: 'src/kv/watch/read.ts',
+        file: 'src/kv/reads/watch.ts',
         find: 'comparePositions(start, compactedThrough) < 0',
         replace: 'false',
       },

@@ -4,19 +4,18 @@ import { MAX_WATCH_VALUE_BYTES } from '../api/watch.js';
 import { assert, must } from '../common/assert.js';
 import { applyPatches } from '../common/bytes.js';
 import type { Revision } from '../shard/ids.js';
-import type { KeyRef, ShardState } from '../storage/store/types.js';
+import type { KeyMeta, KeyRef, ShardState } from '../storage/store/types.js';
 import { joinSegments, readSegments } from '../storage/tree/chunks.js';
 import { Tree } from '../storage/tree/tree.js';
 import type { ChangeRevisions } from './change-revisions.js';
 import type { KeyWrite, TreeResult, WriteBatch } from './entry/types.js';
 import type { TreeSource } from './handler/source.js';
+import { toTreeResult } from './handler/tree-write.js';
 import { NONE } from './handler/txn.js';
 import { databasesWithSeveral, type KeySetChanges } from './key-set.js';
-import { IntentData } from './participant/intent-data.js';
-import { type LockTable, selectResolved } from './participant/lock-table.js';
-import { hasExpired } from './scan.js';
+import { IntentData } from './locks/intent-data.js';
+import { type LockTable, selectResolved } from './locks/lock-table.js';
 import type { Sessions } from './sessions/sessions.js';
-import { toTreeResult } from './tree-write.js';
 import type { WatchHistory } from './watch/history.js';
 
 const NOTHING: readonly never[] = [];
@@ -191,3 +190,7 @@ function applyWrite(
   state.putKey(write, { type, flags: 0, revision, created, expiresAt, value, tree }, treeMoved);
   return isNew && Boolean(old);
 }
+
+/** Whether a key has expired in log time. */
+const hasExpired = (state: ShardState, { expiresAt }: KeyMeta): boolean =>
+  expiresAt !== null && expiresAt <= state.descriptor.clusterTime;

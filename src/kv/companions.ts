@@ -15,7 +15,7 @@
  */
 
 import { NameSet } from '../common/map-key.js';
-import { toKeyId } from './participant/intent.js';
+import { toKeyId } from './entry/intent.js';
 import { type CommandRequest, declaredKeys, type Request } from './request.js';
 
 /** Bounds the work that a long command does for others while it holds its locks. */

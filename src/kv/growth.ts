@@ -14,11 +14,12 @@
 import { PROBE_DATABASE } from '../api/limits.js';
 import { must } from '../common/assert.js';
 import { insertedBytes } from '../storage/tree/tree.js';
-import type { Mutation, TxnSource } from './handler/source.js';
+import type { Mutation } from './entry/mutation.js';
+import type { TxnSource } from './handler/source.js';
+import { treeBytes } from './handler/tree-write.js';
 import { isRequest, type ShardWork } from './operation.js';
 import { commandsOf, type Request } from './request.js';
 import { isScriptStore } from './scripting/script-store.js';
-import { treeBytes } from './tree-write.js';
 
 /** Approximate size of a key's record, without its name and value. */
 const RECORD_OVERHEAD_BYTES = 32;

@@ -10,7 +10,7 @@
 
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import { matchesDatabase } from '../storage/store/counters.js';
-import type { FlushTarget } from './handler/source.js';
+import type { FlushTarget } from './entry/mutation.js';
 import { overlaps } from './watch/selector.js';
 
 /** One shard's part of the reply of RKV.KEYSET, for one database. */

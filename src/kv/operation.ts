@@ -19,8 +19,6 @@ import type { Revision } from '../shard/ids.js';
 import type { IndexDefinition } from '../storage/store/index/types.js';
 import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions, WalkOptions } from './commands/keyspace.js';
-import type { ListedExpiries } from './expiry-filter.js';
-import type { Absence, FlushTarget, SourceKey } from './handler/source.js';
 import type {
   Chunk,
   DatabaseEffects,
@@ -28,7 +26,10 @@ import type {
   IntentWrite,
   KeyId,
   KeyIdRange,
-} from './participant/intent.js';
+} from './entry/intent.js';
+import type { FlushTarget } from './entry/mutation.js';
+import type { ListedExpiries } from './expiry-filter.js';
+import type { Absence, SourceKey } from './handler/source.js';
 import type { Request } from './request.js';
 import type { AggregatePart, ShardOptions } from './search/aggregate/plan.js';
 import type { SearchResult, TextStatistics, Window } from './search/types.js';

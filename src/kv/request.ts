@@ -20,7 +20,6 @@ import {
   MISPLACED_IMPORT,
   parseImportHeader,
 } from './commands/import.js';
-import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './commands/spec.js';
 import { findSpec } from './commands/table.js';
 import {
   ATOMIC,
@@ -29,9 +28,10 @@ import {
   MISPLACED_ATOMIC,
   type Watched,
 } from './commands/transaction.js';
-import { unsupportedCommandText } from './commands/unsupported.js';
 import { CommandError, wrongArity } from './handler/errors.js';
 import type { FunctionLibrary, ScriptIdentity } from './handler/txn.js';
+import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './spec/spec.js';
+import { unsupportedCommandText } from './spec/unsupported.js';
 
 export type Request = SingleRequest | GroupRequest;
 /** A request that is not a `GroupRequest`, and can be a member of one. */

@@ -29,14 +29,14 @@ import {
 import { ChangeRevisions } from './change-revisions.js';
 import { decodeConfig, decodeEntry } from './entry/codec.js';
 import type { EntryPayload, WriteBatch } from './entry/types.js';
-import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
 import { KeySetChanges } from './key-set.js';
 import { prefetchBatches } from './loading/prefetch.js';
+import { LockTable } from './locks/lock-table.js';
 import type { ShardWork } from './operation.js';
-import { LockTable } from './participant/lock-table.js';
-import { Reader } from './reader.js';
-import type { ShardSearches } from './search/query/shard-searches.js';
+import { Reader } from './reads/reader.js';
+import type { ShardSearches } from './reads/shard-searches.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
+import type { ReadResult, ReadTime } from './source/shard-source.js';
 import { type HistoryLimits, WatchHistory } from './watch/history.js';
 
 export interface CommittedEntry {

@@ -3,10 +3,10 @@
 import type { AclCommand } from '../api/acl-rules.js';
 import { bulk } from '../api/reply.js';
 import { RkvError } from '../common/errors.js';
-import { type Access, run, SCAN_ALL, scanPrefix } from '../kv/access/access.js';
 import { REDIS } from '../kv/access/categories.js';
-import type { Args } from '../kv/commands/spec.js';
 import type { NotReplayableError, Request } from '../kv/request.js';
+import { type Access, run, SCAN_ALL, scanPrefix } from '../kv/spec/access.js';
+import type { Args } from '../kv/spec/spec.js';
 import { commandTarget } from '../server/auth/audit-target.js';
 import { type Caller, isPermissionError } from '../server/auth/caller.js';
 import { ADMIN_COMMANDS } from '../server/auth/rules.js';

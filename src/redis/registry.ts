@@ -13,16 +13,16 @@ import { assert, must } from '../common/assert.js';
 import type { RateLimitedLog } from '../common/logging/rate-limited-log.js';
 import type { Semaphore } from '../common/semaphore.js';
 import { toAclCommand } from '../kv/access/categories.js';
+import { wrongArityText } from '../kv/handler/errors.js';
+import type { Request } from '../kv/request.js';
 import {
   type Args,
   allowsArgc,
   type BaseSpec,
   type CommandSpec,
   fixedKeyIndexes,
-} from '../kv/commands/spec.js';
-import { unsupportedCommandText, unsupportedReason } from '../kv/commands/unsupported.js';
-import { wrongArityText } from '../kv/handler/errors.js';
-import type { Request } from '../kv/request.js';
+} from '../kv/spec/spec.js';
+import { unsupportedCommandText, unsupportedReason } from '../kv/spec/unsupported.js';
 import type { ClientPool } from '../server/client-pool.js';
 import type { AclLog } from './admin/acl-log.js';
 import type { ClientPause } from './admin/pause.js';

@@ -18,9 +18,9 @@ import type { RestoreService } from '../cluster/backup/restore-service.js';
 import type { JobService } from '../cluster/jobs/job-service.js';
 import type { ClusterSettings } from '../cluster/settings.js';
 import type { LongCommandService } from '../cluster/txn/long/long-command-service.js';
-import { run, SCAN_ALL } from '../kv/access/access.js';
 import { REDIS } from '../kv/access/categories.js';
 import { indexAccesses } from '../kv/commands/search.js';
+import { run, SCAN_ALL } from '../kv/spec/access.js';
 import type { IndexDefinition, IndexId } from '../storage/store/index/types.js';
 import type { Caller } from './auth/caller.js';
 

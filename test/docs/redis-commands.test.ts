@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DIFFERENCES } from '../../scripts/redis/differences.js';
-import { UNSUPPORTED_COMMANDS } from '../../src/kv/commands/unsupported.js';
+import { UNSUPPORTED_COMMANDS } from '../../src/kv/spec/unsupported.js';
 import { TESTED_ELSEWHERE, untested } from '../redis/differential/coverage.js';
 import { ALL_SPECS } from '../redis/differential/scenarios.js';
 import { read } from './pages.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { eventFlag } from '../../src/api/keyspace-events.js';
 import { fromRecorded, type GroupResult } from '../../src/api/reply.js';
 import { companionsOf, MAX_COMPANIONS } from '../../src/kv/companions.js';
-import { execute } from '../../src/kv/handler/execute.js';
+import { execute } from '../../src/kv/execution/execute.js';
 import {
   batchRequest,
   commandRequest,

@@ -6,11 +6,11 @@ import type { EpochMs } from '../../src/common/time.js';
 import { encodeEntry } from '../../src/kv/entry/codec.js';
 import type { EntryPayload, WriteBatch } from '../../src/kv/entry/types.js';
 import { Evaluator } from '../../src/kv/evaluation/evaluator.js';
-import type { ReadResult } from '../../src/kv/evaluation/shard-source.js';
 import type { OperationOf, OperationResults, ShardWork } from '../../src/kv/operation.js';
 import { toRequest } from '../../src/kv/request.js';
 import type { RouteResult } from '../../src/kv/routing.js';
 import { OWNER_BYTES } from '../../src/kv/sessions/owner.js';
+import type { ReadResult } from '../../src/kv/source/shard-source.js';
 import {
   type AppliedEntry,
   type CommittedEntry,

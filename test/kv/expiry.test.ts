@@ -1,7 +1,7 @@
 /** Key expiry depends only on log time. */
 
 import { describe, expect, it } from 'vitest';
-import { SCAN_LIMITS } from '../../src/kv/scan.js';
+import { SCAN_LIMITS } from '../../src/kv/reads/scan.js';
 import { refFor } from '../storage/store/helpers.js';
 import { at, command, Driver } from './driver.js';
 

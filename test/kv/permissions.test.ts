@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type Access, scanPrefix } from '../../src/kv/access/access.js';
 import { Permissions } from '../../src/kv/access/permissions.js';
+import { type Access, scanPrefix } from '../../src/kv/spec/access.js';
 
 it('allows exactly the names that start with one of its prefixes', () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'c', 'e'), maxLength: 4 });

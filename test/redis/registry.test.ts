@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { UNSUPPORTED_COMMANDS } from '../../src/kv/commands/unsupported.js';
+import { UNSUPPORTED_COMMANDS } from '../../src/kv/spec/unsupported.js';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
 import { checkRuleVersion, RESP_SPECS } from '../../src/redis/commands/table.js';
 import { CommandRegistry, resolveCommand } from '../../src/redis/registry.js';

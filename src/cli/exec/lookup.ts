@@ -2,10 +2,10 @@
 import type { Command } from '../../api/request.js';
 import { RkvError } from '../../common/errors.js';
 import { nearestName } from '../../config/suggest.js';
-import { type CommandSpec, fitsArity } from '../../kv/commands/spec.js';
 import { synopsisOf } from '../../kv/commands/synopsis.js';
 import { COMMAND_TABLE, findSpec, normalizeCommand } from '../../kv/commands/table.js';
-import { unsupportedCommandText } from '../../kv/commands/unsupported.js';
+import { type CommandSpec, fitsArity } from '../../kv/spec/spec.js';
+import { unsupportedCommandText } from '../../kv/spec/unsupported.js';
 
 export interface DataCall {
   readonly command: Command;

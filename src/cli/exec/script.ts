@@ -15,8 +15,8 @@ import {
 } from '../../api/reply.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { readLines } from '../../common/user-file.js';
-import type { CommandSpec } from '../../kv/commands/spec.js';
 import { encodeExec } from '../../kv/commands/transaction.js';
+import type { CommandSpec } from '../../kv/spec/spec.js';
 import type { DataCall } from './lookup.js';
 import { mayRunInMulti, type Session, type Step } from './session.js';
 

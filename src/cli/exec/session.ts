@@ -10,9 +10,9 @@ import type { ExecuteOptions } from '../../client/types.js';
 import { fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { splitArgs } from '../../common/split-args.js';
-import { isPublish } from '../../kv/commands/publish.js';
-import { allowsArgc, type CommandSpec, isWrite } from '../../kv/commands/spec.js';
 import { encodeExec, type Watched } from '../../kv/commands/transaction.js';
+import { isPublish } from '../../kv/spec/publish-args.js';
+import { allowsArgc, type CommandSpec, isWrite } from '../../kv/spec/spec.js';
 import { parseBytesArg } from '../bytes.js';
 import { type DataCall, lookUp, typedName } from './lookup.js';
 

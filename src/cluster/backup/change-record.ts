@@ -8,7 +8,7 @@
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import type { DatabaseClear, KeyWrite, WriteBatch } from '../../kv/entry/types.js';
 import { CLEARS, readKey, writeKey } from '../../kv/entry/write-batch.js';
-import type { LockTable } from '../../kv/participant/lock-table.js';
+import type { LockTable } from '../../kv/locks/lock-table.js';
 import { type BucketRange, hasAllBuckets } from '../../shard/descriptor.js';
 import type { RevisionSpan } from './position.js';
 import { isBackedUp } from './read-chunks.js';

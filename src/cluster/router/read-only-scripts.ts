@@ -4,9 +4,9 @@ import { TXN } from '../../api/conditional-txn.js';
 import { asBuffer } from '../../common/bytes.js';
 import { aclCommands } from '../../kv/access/command-accesses.js';
 import { Permissions } from '../../kv/access/permissions.js';
-import { isWrite } from '../../kv/commands/spec.js';
 import { COMMAND_TABLE } from '../../kv/commands/table.js';
 import type { SingleRequest } from '../../kv/request.js';
+import { isWrite } from '../../kv/spec/spec.js';
 
 /** The writes that a script can call. Each operation of RKV.TXN is checked as one of the others. */
 const WRITES = COMMAND_TABLE.filter(

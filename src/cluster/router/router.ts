@@ -32,8 +32,6 @@ import {
   type Steps,
 } from '../../common/steps.js';
 import { Phase } from '../../common/trace.js';
-import { parseMessage } from '../../kv/commands/publish.js';
-import type { KeyspacePlan } from '../../kv/commands/spec.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import {
   type CommandRequest,
@@ -46,6 +44,8 @@ import {
   type SingleRequest,
 } from '../../kv/request.js';
 import type { Replied } from '../../kv/routing.js';
+import { parseMessage } from '../../kv/spec/publish-args.js';
+import type { KeyspacePlan } from '../../kv/spec/spec.js';
 import { contains, hasAllBuckets } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
 import type { PubSub } from '../pubsub/pubsub.js';

@@ -9,7 +9,6 @@ import { MAX_REQUEST_BYTES } from '../../api/limits.js';
 import { isArrayReply, isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { type Command, LINEARIZABLE } from '../../api/request.js';
 import { RkvError } from '../../common/errors.js';
-import { arg } from '../../kv/commands/args.js';
 import { changesLibraries, isFunctionCall } from '../../kv/commands/functions.js';
 import { scriptKeyIndexes } from '../../kv/commands/scripting.js';
 import {
@@ -24,6 +23,7 @@ import {
 } from '../../kv/request.js';
 import { functionId } from '../../kv/scripting/function-store.js';
 import { MAX_SCRIPT_BYTES, parseSha, sha1Hex } from '../../kv/scripting/source.js';
+import { arg } from '../../kv/spec/args.js';
 import { MemoryBudget } from '../../memory/budget.js';
 import type { CacheName, DefineInvalidation } from './cache-invalidation.js';
 import { FunctionCache, type Functions } from './function-cache.js';

@@ -6,9 +6,9 @@ import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../..
 import type { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';
-import type { Access } from '../../kv/access/access.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
+import type { Access } from '../../kv/spec/access.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { LocalShard } from './routing-table.js';
 import type { WrittenBuckets } from './written-buckets.js';

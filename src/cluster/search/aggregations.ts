@@ -5,7 +5,6 @@ import { requestBytes } from '../../api/request.js';
 import { copyBytes } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { Steps } from '../../common/steps.js';
-import type { Args } from '../../kv/commands/spec.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import type { OperationOf } from '../../kv/operation.js';
 import { type CursorCommand, parseAggregation } from '../../kv/search/aggregate/aggregate-args.js';
@@ -29,6 +28,7 @@ import { schemaOf } from '../../kv/search/language/definition.js';
 import type { Dialect } from '../../kv/search/language/query-lexer.js';
 import { withDialect } from '../../kv/search/language/search-args.js';
 import type { Schema, TextStatistics } from '../../kv/search/types.js';
+import type { Args } from '../../kv/spec/spec.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import type { Routing } from '../router/routing-table.js';
 import {

@@ -19,10 +19,8 @@ import type { IndexStats } from '../../api/search.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { needsClusterVersion, RkvError, toRkvError } from '../../common/errors.js';
 import type { StepRunner } from '../../common/steps.js';
-import { type Access, run } from '../../kv/access/access.js';
 import { REDIS } from '../../kv/access/categories.js';
 import { aclCommands } from '../../kv/access/command-accesses.js';
-import { arg } from '../../kv/commands/args.js';
 import {
   deletesDocuments,
   EDIT_INDEX,
@@ -46,6 +44,8 @@ import { NEEDS_ADDED_FIELD } from '../../kv/search/language/fields.js';
 import { parseSearch, withDialect } from '../../kv/search/language/search-args.js';
 import { infoReply } from '../../kv/search/query/replies.js';
 import type { Schema, Search } from '../../kv/search/types.js';
+import { type Access, run } from '../../kv/spec/access.js';
+import { arg } from '../../kv/spec/args.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { IndexDefinition } from '../../storage/store/index/types.js';
 import { executeAsync, type Routed, type RoutedResponse, type Router } from '../router/types.js';

@@ -27,7 +27,7 @@ import { isSameRequest, type RequestId } from '../../api/request.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { NameMap } from '../../common/map-key.js';
-import type { KeyLock } from '../../kv/participant/declared-locks.js';
+import type { KeyLock } from '../../kv/locks/declared-locks.js';
 import {
   groupRequest,
   isImportBatch,

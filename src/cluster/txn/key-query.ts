@@ -6,12 +6,13 @@ import { MAX_PATTERN_BYTES } from '../../api/users.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/time.js';
 import { mergePages, type ScanOptions, type WalkOptions } from '../../kv/commands/keyspace.js';
+import { type KeyIdRange, toKeyId } from '../../kv/entry/intent.js';
+import type { FlushTarget } from '../../kv/entry/mutation.js';
 import type { ExpiryFilter } from '../../kv/expiry-filter.js';
-import type { FlushTarget, KeyQuery, KeyQueryResult, KeyWalk } from '../../kv/handler/source.js';
+import { decodePosition, type ScanPosition } from '../../kv/handler/scan-cursor.js';
+import type { KeyQuery, KeyQueryResult, KeyWalk } from '../../kv/handler/source.js';
+import { databaseRange } from '../../kv/locks/lock-scope.js';
 import type { OperationResults } from '../../kv/operation.js';
-import { type KeyIdRange, toKeyId } from '../../kv/participant/intent.js';
-import { databaseRange } from '../../kv/participant/lock-scope.js';
-import { decodePosition, type ScanPosition } from '../../kv/scan-cursor.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { OperationClient, RangeOperation } from '../router/operation-client.js';
 

@@ -3,7 +3,7 @@
 import { MAX_BATCH_BYTES, MAX_REPLY_BYTES, MAX_STORED_ELEMENT_BYTES } from '../../api/limits.js';
 import { assert } from '../../common/assert.js';
 import { Backoff } from '../../common/backoff.js';
-import { MAX_RESERVATION_MS } from '../../kv/participant/reservations.js';
+import { MAX_RESERVATION_MS } from '../../kv/locks/reservations.js';
 import { BUSY_AFTER_MS, LOCK_RESEND_MS } from '../../kv/routing.js';
 
 const KIB = 1024;

@@ -5,10 +5,11 @@
  */
 
 import { NameMap } from '../../common/map-key.js';
-import type { FlushTarget, KeyQuery } from '../../kv/handler/source.js';
+import type { KeyIdRange } from '../../kv/entry/intent.js';
+import type { FlushTarget } from '../../kv/entry/mutation.js';
+import type { KeyQuery } from '../../kv/handler/source.js';
+import { inRanges } from '../../kv/locks/lock-scope.js';
 import type { ReadItem } from '../../kv/operation.js';
-import type { KeyIdRange } from '../../kv/participant/intent.js';
-import { inRanges } from '../../kv/participant/lock-scope.js';
 import type { Authority } from '../router/types.js';
 import { flushTarget, lockedRange, rangeId } from './key-query.js';
 import { MAX_RANGES } from './limits.js';

@@ -37,9 +37,9 @@ import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
+import type { Execution } from '../../kv/execution/execute.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
 import type { Growth } from '../../kv/growth.js';
-import type { Execution } from '../../kv/handler/execute.js';
 import type { KeyQuery } from '../../kv/handler/source.js';
 import type {
   LockItem,

@@ -21,9 +21,9 @@
  * @see docs/internals/transactions.md
  */
 
-import { restoreRole } from '../../kv/evaluation/restore-access.js';
 import type { RestoreRole } from '../../kv/operation.js';
 import { isImportBatch } from '../../kv/request.js';
+import { restoreRole } from '../../kv/source/restore-access.js';
 import type { Staging } from './attempt-clock.js';
 import type { Transaction } from './transaction.js';
 

@@ -19,8 +19,9 @@ import { EMPTY_BYTES } from '../../common/bytes.js';
 import { toRkvError } from '../../common/errors.js';
 import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
+import { type KeyId, keyIdBucket, LOCK_OVERHEAD_BYTES, toKeyId } from '../../kv/entry/intent.js';
+import { type Execution, execute, failedExecution } from '../../kv/execution/execute.js';
 import { type Budget, OVER_BUDGET } from '../../kv/handler/budget.js';
-import { type Execution, execute, failedExecution } from '../../kv/handler/execute.js';
 import {
   type Absence,
   type ChannelId,
@@ -31,14 +32,8 @@ import {
   UNKNOWN_ABSENCE,
 } from '../../kv/handler/source.js';
 import { NONE } from '../../kv/handler/txn.js';
+import type { KeyLock } from '../../kv/locks/declared-locks.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../../kv/operation.js';
-import type { KeyLock } from '../../kv/participant/declared-locks.js';
-import {
-  type KeyId,
-  keyIdBucket,
-  LOCK_OVERHEAD_BYTES,
-  toKeyId,
-} from '../../kv/participant/intent.js';
 import { fitsReadAhead } from '../../kv/participant/remote-reads.js';
 import type { Request } from '../../kv/request.js';
 import type { Revision } from '../../shard/ids.js';

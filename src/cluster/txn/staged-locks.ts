@@ -18,8 +18,8 @@
  */
 
 import type { EpochMs } from '../../common/time.js';
+import { encodeWrites, type KeyId } from '../../kv/entry/intent.js';
 import type { NewChunk, ReadItem, ReadItemResult } from '../../kv/operation.js';
-import { encodeWrites, type KeyId } from '../../kv/participant/intent.js';
 import type { AttemptClock } from './attempt-clock.js';
 
 type ChunkDraft = NewChunk & { weight: number; keys: KeyId[]; firstKeyExpiry?: EpochMs };

@@ -11,7 +11,7 @@ import { unreachable } from '../../common/assert.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { companionsIn } from '../../kv/companions.js';
-import { hasWritingScript } from '../../kv/participant/declared-locks.js';
+import { hasWritingScript } from '../../kv/locks/declared-locks.js';
 import { isImportBatch } from '../../kv/request.js';
 import { deadlineAfter } from '../router/deadline.js';
 import type { Routing } from '../router/routing-table.js';

@@ -1,6 +1,6 @@
 /** Derives the ACL categories of a command from its group and flags, as Redis 7.2 assigns them. */
 import { type AclCommand, adminCommand, CATEGORIES } from '../../api/acl-rules.js';
-import type { BaseSpec } from '../commands/spec.js';
+import type { BaseSpec } from '../spec/spec.js';
 
 /** Any other group is a category of the same name, or none. */
 const GROUP_CATEGORIES: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 /** Derives the permissions that a data command needs from its spec and arguments. */
 import { type AclCommand, CLUSTER_ADMIN } from '../../api/acl-rules.js';
-import { optionToken, unlessInvalid } from '../commands/args.js';
-import { type Args, type CommandSpec, type KeyFlag, keyIndexes } from '../commands/spec.js';
-import type { Access } from './access.js';
+import type { Access } from '../spec/access.js';
+import { optionToken, unlessInvalid } from '../spec/args.js';
+import { type Args, type CommandSpec, type KeyFlag, keyIndexes } from '../spec/spec.js';
 import { REDIS, toAclCommand } from './categories.js';
 
 const VALUE_OPTIONS = /^(GET|IFD?EQ|IFD?NE|INCR)$/;

@@ -14,7 +14,7 @@ import { partitionPoint } from '../../common/binary-search.js';
 import { asBuffer, type ByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
-import type { Access } from './access.js';
+import type { Access } from '../spec/access.js';
 import { REDIS } from './categories.js';
 
 const SHOWN_NAME_BYTES = 128;

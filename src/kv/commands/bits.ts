@@ -5,9 +5,9 @@ import { type Patch, toByteKey } from '../../common/bytes.js';
 import { parseSafeInteger } from '../../common/decimal.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Key, STRING, type Txn } from '../handler/txn.js';
-import { arg, choiceArg, int64Arg, integerArg, optionToken } from './args.js';
+import { arg, choiceArg, int64Arg, integerArg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
 import { notifyStored } from './notify.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
 
 const BAD_OFFSET = new CommandError(
   'ERR bit offset is not an integer or out of range',

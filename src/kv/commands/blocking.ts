@@ -10,13 +10,26 @@ import { parseSafeInteger } from '../../common/decimal.js';
 import { parseDouble } from '../encodings/strtod.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Key, STREAM, type Txn } from '../handler/txn.js';
+import {
+  arg,
+  choiceArg,
+  countedKeys,
+  multiPopArgs,
+  optionToken,
+  unlessInvalid,
+} from '../spec/args.js';
+import {
+  type Args,
+  type CommandFlag,
+  type CommandSpec,
+  KEY_SPECS,
+  rkvCommand,
+} from '../spec/spec.js';
 import { List } from '../types/list.js';
 import { SortedSet } from '../types/sorted-set.js';
 import { Stream } from '../types/stream.js';
 import { ConsumerGroup } from '../types/stream-group.js';
 import { parseId } from '../types/stream-id.js';
-import { arg, choiceArg, countedKeys, multiPopArgs, optionToken, unlessInvalid } from './args.js';
-import { type Args, type CommandFlag, type CommandSpec, KEY_SPECS, rkvCommand } from './spec.js';
 import { parseStreamRead } from './stream-reads.js';
 
 /** Each key of a blocking command costs a separate read. */

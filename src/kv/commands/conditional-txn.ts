@@ -13,17 +13,17 @@ import { MAX_TXN_ITEMS } from '../../api/limits.js';
 import { isErrorReply, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
-import { type Access, run } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
 import { BYTES_PER_STEP } from '../handler/budget.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE } from '../handler/errors.js';
 import { JSON_DOCUMENT, STRING, type Txn } from '../handler/txn.js';
-import { arg, int64Arg, optionToken, unlessInvalid } from './args.js';
+import { type Access, run } from '../spec/access.js';
+import { arg, int64Arg, optionToken, unlessInvalid } from '../spec/args.js';
+import { type Args, type CommandSpec, KEY_SPECS, movable } from '../spec/spec.js';
 import { positiveExpiry } from './expiry.js';
 import { boundArg } from './keyspace.js';
 import { setAndNotify } from './notify.js';
-import { type Args, type CommandSpec, KEY_SPECS, movable } from './spec.js';
 
 /** A parsed comparison or operation. */
 type Step<Result> = (txn: Txn) => Result;

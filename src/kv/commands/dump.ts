@@ -6,15 +6,15 @@
 import { OK } from '../../api/reply.js';
 import { asBuffer } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
-import { decodeValue, encodeValue, type RdbValue } from '../encodings/rdb-object.js';
-import { RdbReader, wellFormed } from '../encodings/rdb-strings.js';
 import { BAD_FORMAT, CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Key, Txn } from '../handler/txn.js';
+import { arg, integerArg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
+import { decodeValue, encodeValue, type RdbValue } from '../types/rdb/rdb-object.js';
+import { RdbReader, wellFormed } from '../types/rdb/rdb-strings.js';
 import { findValueType, valueType } from '../types/registry.js';
-import { arg, integerArg, optionToken } from './args.js';
 import { resolveExpiry } from './expiry.js';
 import { notifyStored } from './notify.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
 
 const CHECKSUM_BYTES = 8;
 const FOOTER_BYTES = 2 + CHECKSUM_BYTES;

@@ -1,12 +1,13 @@
-/** Key expiry commands, and conversions between clients' times and cluster time. */
+/** Key expiry commands, and the time arguments that other commands share with them. */
 import { toByteKey } from '../../common/bytes.js';
 import { INT64_MAX, INT64_MIN } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/time.js';
 import { CommandError } from '../handler/errors.js';
+import { clampTime, toClusterTime, toUnixTime } from '../handler/time.js';
 import type { Txn } from '../handler/txn.js';
-import { arg, int64Arg, optionToken } from './args.js';
+import { arg, int64Arg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
 import { expireAndNotify } from './notify.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
 
 export type TimeUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
 
@@ -27,12 +28,6 @@ export const isTimeUnit = (token: string): token is TimeUnit =>
   token === 'EX' || token === 'PX' || token === 'EXAT' || token === 'PXAT';
 const isRelative = (unit: TimeUnit): boolean => unit === 'EX' || unit === 'PX';
 const unitMs = (unit: TimeUnit): number => (unit === 'EX' || unit === 'EXAT' ? 1000 : 1);
-export const clampTime = (timeMs: number): EpochMs =>
-  Math.max(0, Math.min(timeMs, Number.MAX_SAFE_INTEGER)) as EpochMs;
-
-export const toClusterTime = (txn: Txn, unixMs: number): EpochMs =>
-  clampTime(unixMs - txn.wallOffsetMs);
-export const toUnixTime = (txn: Txn, time: EpochMs): EpochMs => clampTime(time + txn.wallOffsetMs);
 
 export const invalidExpiry = (name: string): CommandError =>
   new CommandError(`ERR invalid expire time in '${name}' command`);

@@ -7,10 +7,7 @@ import { bulk, isErrorReply, mapReply, OK, type Reply, setReply } from '../../ap
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { RkvError } from '../../common/errors.js';
-import { type Access, run, SCAN_ALL } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
-import { RDB_VERSIONS } from '../encodings/rdb-object.js';
-import { encodeString, type RdbReader } from '../encodings/rdb-strings.js';
 import { BAD_FORMAT, CommandError, subcommandSyntaxError } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import {
@@ -23,11 +20,14 @@ import {
 import { withInterpreter } from '../scripting/interpreter.js';
 import type { FindSpec } from '../scripting/invocation.js';
 import { invalidScript, parseLibraryName, sha1Hex } from '../scripting/source.js';
-import { arg, checkFlushMode, optionToken } from './args.js';
+import { type Access, run, SCAN_ALL } from '../spec/access.js';
+import { arg, checkFlushMode, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, rkvCommand } from '../spec/spec.js';
+import { RDB_VERSIONS } from '../types/rdb/rdb-object.js';
+import { encodeString, type RdbReader } from '../types/rdb/rdb-strings.js';
 import { openPayload, toPayload } from './dump.js';
 import { filterByGlob } from './scan-options.js';
 import { callSpec, SCRIPTING, splitKeys, WRITES_IN_RO } from './scripting.js';
-import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 
 export const FETCH_FUNCTIONS = 'rkv.functions';
 /** `libraries` is null if the store still has the given revision. */

@@ -10,6 +10,7 @@ import {
   distanceWithin,
   MAX_LATITUDE,
   MAX_LONGITUDE,
+  METERS_PER_UNIT,
   type Point,
   type Polygon,
   toGeohashText,
@@ -21,10 +22,10 @@ import { parseDouble } from '../encodings/strtod.js';
 import { sortSteps } from '../handler/budget.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
+import { arg, doubleArg, integerArg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from '../spec/spec.js';
 import { type ScoredMember, SortedSet, scorePosition, toScoredName } from '../types/sorted-set.js';
-import { arg, doubleArg, integerArg, optionToken } from './args.js';
 import { addEntries, openSortedSet, storeEntries } from './sorted-sets.js';
-import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from './spec.js';
 
 const BAD_UNIT = new CommandError('ERR unsupported unit provided. please use M, KM, FT, MI');
 const NEGATIVE_RADIUS = new CommandError('ERR radius cannot be negative');
@@ -35,12 +36,6 @@ const ANY_WITHOUT_COUNT = new CommandError('ERR the ANY argument requires COUNT 
 const BAD_VERTEX_COUNT = new CommandError('ERR invalid number of vertices');
 const TOO_FEW_VERTICES = new CommandError('ERR GEOSEARCH BYPOLYGON must have at least 3 vertices');
 
-export const METERS_PER_UNIT: Readonly<Record<string, number>> = {
-  M: 1,
-  KM: 1e3,
-  FT: 0.3048,
-  MI: 1609.34,
-};
 /** The cost of decoding a member and computing its distance. */
 const CANDIDATE_STEPS = 40;
 /** The further cost of a member for each edge of a polygon. */

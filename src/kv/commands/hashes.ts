@@ -8,7 +8,10 @@ import type { EpochMs } from '../../common/time.js';
 import { LONG_DOUBLE_ZERO } from '../encodings/long-double.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, wrongArity } from '../handler/errors.js';
+import { toUnixTime } from '../handler/time.js';
 import { type Element, HASH, type Txn } from '../handler/txn.js';
+import { arg, atLeastArg, int64Arg, optionToken, randomCountArgs } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
 import {
   decodeField,
   type Field,
@@ -19,7 +22,6 @@ import {
   toNamedField,
 } from '../types/hash.js';
 import { randomMembers } from '../types/sample.js';
-import { arg, atLeastArg, int64Arg, optionToken, randomCountArgs } from './args.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';
 import {
   allowsExpiry,
@@ -31,11 +33,9 @@ import {
   NOT_FOUND,
   resolveExpiry,
   type TimeUnit,
-  toUnixTime,
   UNIT_DESCRIPTIONS,
 } from './expiry.js';
 import { scanMembers } from './scan-options.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
 
 const FIELD_NOT_A_FLOAT = new CommandError('ERR hash value is not a float', 'NOT_FLOAT');
 

@@ -15,8 +15,8 @@ import {
 } from '../encodings/hyperloglog.js';
 import { CommandError } from '../handler/errors.js';
 import { type Key, STRING, type Txn } from '../handler/txn.js';
-import { arg } from './args.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from './spec.js';
+import { arg } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from '../spec/spec.js';
 import { leadingBytes } from './strings.js';
 
 const NOT_HLL = new CommandError(

@@ -7,12 +7,12 @@ import { PROBE_DATABASE } from '../../api/limits.js';
 import { bulk, isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { ERRORS } from '../../common/errors.js';
-import { SCAN_ALL } from '../access/access.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
-import { arg } from './args.js';
-import { type Args, type CommandSpec, rkvCommand } from './spec.js';
+import { SCAN_ALL } from '../spec/access.js';
+import { arg } from '../spec/args.js';
+import { type Args, type CommandSpec, rkvCommand } from '../spec/spec.js';
 
 export const IMPORT = 'rkv.import';
 

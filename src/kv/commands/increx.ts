@@ -17,11 +17,11 @@ import {
 } from '../encodings/long-double.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { STRING, type Txn } from '../handler/txn.js';
-import { arg, int64Arg, optionToken } from './args.js';
+import { arg, int64Arg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
 import { longDouble } from './arithmetic.js';
 import { isTimeUnit, positiveExpiry } from './expiry.js';
 import { deleteAndNotify } from './notify.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
 import { leadingBytes } from './strings.js';
 
 const INVERTED_BOUNDS = new CommandError("ERR LBOUND can't be greater than UBOUND");

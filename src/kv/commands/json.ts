@@ -23,9 +23,15 @@ import { JsonNode, type JsonNumber, type JsonType } from '../json/node.js';
 import { parseJson } from '../json/parse.js';
 import { type JsonPath, parsePath } from '../json/path.js';
 import { select, selectNewMember } from '../json/select.js';
+import { arg, choiceArg, integerArg, optionToken } from '../spec/args.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  KEY_SPECS,
+  subcommandKey,
+} from '../spec/spec.js';
 import { isUnfetched, readDocument, writeDocument } from '../types/json.js';
-import { arg, choiceArg, integerArg, optionToken } from './args.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, subcommandKey } from './spec.js';
 
 /** The cost of building and encoding one item of a reply. */
 const REPLY_ITEM_STEPS = 40;

@@ -4,10 +4,16 @@ import { bulk, OK, type Reply } from '../../api/reply.js';
 import { storedBytes } from '../../storage/store/encoding/records.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Key, TYPE_NAMES } from '../handler/txn.js';
+import { arg, boundedArg, integerArg, optionToken } from '../spec/args.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  KEY_SPECS,
+  subcommandKey,
+} from '../spec/spec.js';
 import { valueType } from '../types/registry.js';
-import { arg, boundedArg, integerArg, optionToken } from './args.js';
 import { deleteAndNotify } from './notify.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, subcommandKey } from './spec.js';
 
 const SAME_KEY = new CommandError('ERR source and destination objects are the same');
 

@@ -19,15 +19,21 @@ import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/
 import { formatInteger } from '../../common/decimal.js';
 import { NameSet } from '../../common/map-key.js';
 import { BUCKETS, prefixSlot, slotToBucket } from '../../shard/slot.js';
-import { type Access, run, SCAN_ALL, scanPrefix } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
+import { decodePosition, encodeCursor, type ScanPosition } from '../handler/scan-cursor.js';
 import { type Txn, TYPE_NAMES } from '../handler/txn.js';
-import { decodePosition, encodeCursor, type ScanPosition } from '../scan-cursor.js';
 import { Catalog } from '../search/catalog.js';
-import { arg, checkFlushMode, integerArg, optionToken, unlessInvalid } from './args.js';
+import { type Access, run, SCAN_ALL, scanPrefix } from '../spec/access.js';
+import { arg, checkFlushMode, integerArg, optionToken, unlessInvalid } from '../spec/args.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  type KeyspacePlan,
+  rkvCommand,
+} from '../spec/spec.js';
 import { filterByGlob, parseCursor, parseScanOptions } from './scan-options.js';
-import { type Args, type CommandSpec, flagsAndAcl, type KeyspacePlan, rkvCommand } from './spec.js';
 
 function integerAtLeast(args: Args, index: number, min: number): number {
   const value = integerArg(args, index);

@@ -2,7 +2,6 @@
 import { NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
-import { List, type ListEnd } from '../types/list.js';
 import {
   arg,
   atLeastArg,
@@ -14,8 +13,9 @@ import {
   NEGATIVE_COUNT,
   optionToken,
   signedCountArg,
-} from './args.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
+} from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
+import { List, type ListEnd } from '../types/list.js';
 
 const ENDS: readonly ListEnd[] = ['LEFT', 'RIGHT'];
 

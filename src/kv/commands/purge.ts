@@ -1,7 +1,7 @@
 /** The command with which a leader reclaims expired data. */
 import { CommandError } from '../handler/errors.js';
+import { type CommandSpec, rkvCommand } from '../spec/spec.js';
 import { valueType } from '../types/registry.js';
-import { type CommandSpec, rkvCommand } from './spec.js';
 
 export const MAX_PURGE_KEYS = 256;
 /** The elements that the keys of one purge share. */

@@ -4,13 +4,13 @@ import { READ_ONLY_TXN, TXN } from '../../api/conditional-txn.js';
 import type { ItemReply, Reply, WriteReply } from '../../api/reply.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { SYNTAX_ERROR } from '../handler/errors.js';
+import { toUnixTime } from '../handler/time.js';
 import { JSON_DOCUMENT, type Key, STRING, type Txn, TYPE_NAMES } from '../handler/txn.js';
-import { arg, optionToken } from './args.js';
+import { arg, optionToken } from '../spec/args.js';
+import { type CommandSpec, KEY_SPECS, oneKey, rkvCommand } from '../spec/spec.js';
 import { txnCommand } from './conditional-txn.js';
-import { toUnixTime } from './expiry.js';
 import { get as jsonGet } from './json.js';
 import { deleteAndNotify } from './notify.js';
-import { type CommandSpec, KEY_SPECS, oneKey, rkvCommand } from './spec.js';
 import { meetsCondition, setWithOptions } from './strings.js';
 
 /** Reads a string, or the text of a JSON document. */

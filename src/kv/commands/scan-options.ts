@@ -7,10 +7,10 @@ import { formatInteger } from '../../common/decimal.js';
 import { RkvError } from '../../common/errors.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Element, HASH, type Txn, ZSET } from '../handler/txn.js';
+import { arg, integerArg, optionToken } from '../spec/args.js';
+import type { Args } from '../spec/spec.js';
 import { decodePosition, MEMBERS_TO, memberText, positionName } from '../types/element-names.js';
 import { valueType } from '../types/registry.js';
-import { arg, integerArg, optionToken } from './args.js';
-import type { Args } from './spec.js';
 
 /**
  * Redis defaults to 10. Here each page costs a quorum round trip: scanning 100,000 keys took 7 s with 10 per page.

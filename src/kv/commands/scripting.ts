@@ -5,7 +5,6 @@
 
 import { bulk, OK } from '../../api/reply.js';
 import { parseSafeInteger } from '../../common/decimal.js';
-import type { Access } from '../access/access.js';
 import { keyAccesses } from '../access/command-accesses.js';
 import { CommandError } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
@@ -13,8 +12,9 @@ import { withInterpreter } from '../scripting/interpreter.js';
 import { type FindSpec, scriptUser } from '../scripting/invocation.js';
 import { ScriptStore } from '../scripting/script-store.js';
 import { allowsFullDisk, parseSha } from '../scripting/source.js';
-import { arg, checkFlushMode, integerArg, optionToken } from './args.js';
-import { type Args, type CommandSpec, type KeyFlag, rkvCommand } from './spec.js';
+import type { Access } from '../spec/access.js';
+import { arg, checkFlushMode, integerArg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, type KeyFlag, rkvCommand } from '../spec/spec.js';
 
 export const FETCH_SCRIPTS = 'rkv.scripts';
 export type FetchedScripts = readonly [flushedAt: number, bodies: readonly (Uint8Array | null)[]];

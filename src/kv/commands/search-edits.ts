@@ -10,8 +10,8 @@ import type { Txn } from '../handler/txn.js';
 import { CATALOG_TOO_LARGE, type Catalog } from '../search/catalog.js';
 import { createDefinition } from '../search/language/definition.js';
 import { alteredArgs } from '../search/language/schema.js';
-import { arg } from './args.js';
-import type { Args } from './spec.js';
+import { arg } from '../spec/args.js';
+import type { Args } from '../spec/spec.js';
 
 // These texts have no prefix in Redis, and clients compare them.
 const NO_INDEX_TO_ALTER = new CommandError('Unknown index name', 'NOT_FOUND');

@@ -6,15 +6,15 @@
 
 import { OK } from '../../api/reply.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
-import { type Access, SCAN_ALL, scanPrefix } from '../access/access.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { Catalog } from '../search/catalog.js';
 import { newEntry } from '../search/catalog-entry.js';
 import { splitAliases } from '../search/language/index-args.js';
 import { parseSchema, usesIndexEdits } from '../search/language/schema.js';
-import { arg, integerArg, optionToken } from './args.js';
+import { type Access, SCAN_ALL, scanPrefix } from '../spec/access.js';
+import { arg, integerArg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, rkvCommand } from '../spec/spec.js';
 import { argsAfterName, CATALOG_EDITS, indexName, newDefinition } from './search-edits.js';
-import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 
 export const FETCH_CATALOG = 'rkv.indexes';
 /** The entries are encoded. They are null if the catalog still has the given revision. */

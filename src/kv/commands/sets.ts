@@ -4,6 +4,17 @@ import { setReply } from '../../api/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { KeyspaceEvent } from '../handler/events.js';
 import { type Element, type Key, SET, type Txn } from '../handler/txn.js';
+import {
+  arg,
+  atLeastArg,
+  BAD_NUMKEYS,
+  choiceArg,
+  countedKeys,
+  NEGATIVE_COUNT,
+  NEGATIVE_LIMIT,
+  signedCountArg,
+} from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from '../spec/spec.js';
 import { decodeMember, memberName } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
 import {
@@ -19,19 +30,8 @@ import {
   toSetElement,
   union,
 } from '../types/set.js';
-import {
-  arg,
-  atLeastArg,
-  BAD_NUMKEYS,
-  choiceArg,
-  countedKeys,
-  NEGATIVE_COUNT,
-  NEGATIVE_LIMIT,
-  signedCountArg,
-} from './args.js';
 import { notifyStored } from './notify.js';
 import { scanMembers } from './scan-options.js';
-import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from './spec.js';
 
 const TOO_FEW_KEYS = new CommandError("ERR Number of keys can't be greater than number of args");
 

@@ -1,17 +1,17 @@
 /** SORT and SORT_RO. */
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { type Access, scanPrefix } from '../access/access.js';
 import { parseLenientDouble } from '../encodings/strtod.js';
 import { BYTES_PER_STEP, ELEMENT_SCAN_STEPS, sortSteps } from '../handler/budget.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { HASH, type Key, SET, STRING, type Txn, ZSET } from '../handler/txn.js';
+import { type Access, scanPrefix } from '../spec/access.js';
+import { arg, integerArg, optionToken, unlessInvalid } from '../spec/args.js';
+import { type Args, type CommandSpec, type Handler, KEY_SPECS } from '../spec/spec.js';
 import { List } from '../types/list.js';
 import { decodeMembers, memberElements } from '../types/set.js';
 import { SortedSet } from '../types/sorted-set.js';
-import { arg, integerArg, optionToken, unlessInvalid } from './args.js';
 import { notifyStored } from './notify.js';
-import { type Args, type CommandSpec, type Handler, KEY_SPECS } from './spec.js';
 
 const BAD_WEIGHT = new CommandError(
   "ERR One or more scores can't be converted into double",

@@ -9,6 +9,21 @@ import { inNameOrder } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR, wrongArity } from '../handler/errors.js';
 import type { KeyspaceEvent } from '../handler/events.js';
 import { type Element, type Key, SET, type Txn, ZSET } from '../handler/txn.js';
+import {
+  arg,
+  atLeastArg,
+  choiceArg,
+  clampIndexes,
+  countedKeys,
+  doubleArg,
+  integerArg,
+  multiPopArgs,
+  NEGATIVE_COUNT,
+  NEGATIVE_LIMIT,
+  optionToken,
+  randomCountArgs,
+} from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from '../spec/spec.js';
 import { decodeMember } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
 import {
@@ -31,23 +46,8 @@ import {
   type Traversal,
   toScoredName,
 } from '../types/sorted-set.js';
-import {
-  arg,
-  atLeastArg,
-  choiceArg,
-  clampIndexes,
-  countedKeys,
-  doubleArg,
-  integerArg,
-  multiPopArgs,
-  NEGATIVE_COUNT,
-  NEGATIVE_LIMIT,
-  optionToken,
-  randomCountArgs,
-} from './args.js';
 import { notifyStored } from './notify.js';
 import { scanMembers } from './scan-options.js';
-import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from './spec.js';
 
 const NX_WITH_XX = new CommandError('ERR XX and NX options at the same time are not compatible');
 const CONFLICTING_CONDITIONS = new CommandError(

@@ -11,7 +11,17 @@ import {
   SYNTAX_ERROR,
   subcommandSyntaxError,
 } from '../handler/errors.js';
+import { toClusterTime } from '../handler/time.js';
 import type { Txn } from '../handler/txn.js';
+import { arg, atLeastArg, int64Arg, integerArg, optionToken } from '../spec/args.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  KEY_SPECS,
+  rkvCommand,
+  subcommandKey,
+} from '../spec/spec.js';
 import { Stream } from '../types/stream.js';
 import {
   type Consumer,
@@ -28,16 +38,6 @@ import {
   type StreamId,
   tryParseId,
 } from '../types/stream-id.js';
-import { arg, atLeastArg, int64Arg, integerArg, optionToken } from './args.js';
-import { toClusterTime } from './expiry.js';
-import {
-  type Args,
-  type CommandSpec,
-  flagsAndAcl,
-  KEY_SPECS,
-  rkvCommand,
-  subcommandKey,
-} from './spec.js';
 import {
   entryReply,
   FAST_STREAM_WRITE,

@@ -11,11 +11,11 @@ import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
+import { arg, integerArg, optionToken, unlessInvalid } from '../spec/args.js';
+import { type Args, type CommandSpec, KEY_SPECS, rkvCommand } from '../spec/spec.js';
 import { Stream } from '../types/stream.js';
 import { ConsumerGroup, nextDeliveryCount } from '../types/stream-group.js';
 import { formatId, MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
-import { arg, integerArg, optionToken, unlessInvalid } from './args.js';
-import { type Args, type CommandSpec, KEY_SPECS, rkvCommand } from './spec.js';
 import { openConsumer } from './stream-groups.js';
 import { entryReply, SLOW_STREAM_READ, SLOW_STREAM_WRITE } from './streams.js';
 

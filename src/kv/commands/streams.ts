@@ -4,6 +4,9 @@ import { NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
+import { arg, atLeastArg, int64Arg, integerArg, optionToken } from '../spec/args.js';
+import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from '../spec/spec.js';
+import { NO_IDEMPOTENT_PRODUCERS } from '../spec/unsupported.js';
 import { NODE_ENTRIES, Stream, type StreamEntry } from '../types/stream.js';
 import { ConsumerGroup } from '../types/stream-group.js';
 import {
@@ -22,9 +25,6 @@ import {
   releaseEntry,
   trimEntries,
 } from '../types/stream-references.js';
-import { arg, atLeastArg, int64Arg, integerArg, optionToken } from './args.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from './spec.js';
-import { NO_IDEMPOTENT_PRODUCERS } from './unsupported.js';
 
 export const SLOW_STREAM_READ = { ...flagsAndAcl('stream', 'read', 'slow'), since: '5.0.0' };
 export const SLOW_STREAM_WRITE = { ...flagsAndAcl('stream', 'write', 'slow'), since: '5.0.0' };

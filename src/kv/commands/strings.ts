@@ -16,11 +16,18 @@ import {
   wrongArity,
 } from '../handler/errors.js';
 import { type Key, STRING, type Txn } from '../handler/txn.js';
-import { arg, countedKeys, int64Arg, integerArg, optionToken } from './args.js';
+import { arg, countedKeys, int64Arg, integerArg, optionToken } from '../spec/args.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  KEY_SPECS,
+  movable,
+  oneKey,
+} from '../spec/spec.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';
 import { isTimeUnit, positiveExpiry, type TimeUnit, UNIT_DESCRIPTIONS } from './expiry.js';
 import { deleteAndNotify, expireAndNotify, setAndNotify } from './notify.js';
-import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, movable, oneKey } from './spec.js';
 
 const MAX_PARSED_BYTES = 64 * 1024;
 

@@ -1,5 +1,5 @@
 /** The argument synopses that `rkv shell` shows. Those of Redis's commands follow its COMMAND DOCS. */
-import type { BaseSpec } from './spec.js';
+import type { BaseSpec } from '../spec/spec.js';
 
 /** For specs without a `usage`. Commands with the same arguments share a row. */
 // biome-ignore format: one row per line

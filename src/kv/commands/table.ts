@@ -2,7 +2,8 @@
 
 import type { Command } from '../../api/request.js';
 import { assert } from '../../common/assert.js';
-import { optionToken } from './args.js';
+import { optionToken } from '../spec/args.js';
+import type { CommandSpec } from '../spec/spec.js';
 import { BIT_COMMANDS } from './bits.js';
 import { BLOCKING_COMMANDS } from './blocking.js';
 import { DUMP_COMMANDS } from './dump.js';
@@ -25,7 +26,6 @@ import { SEARCH_COMMANDS } from './search.js';
 import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
-import type { CommandSpec } from './spec.js';
 import { STREAM_GROUP_COMMANDS } from './stream-groups.js';
 import { STREAM_READ_COMMANDS } from './stream-reads.js';
 import { STREAM_COMMANDS } from './streams.js';

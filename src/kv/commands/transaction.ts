@@ -13,14 +13,14 @@ import { toByteKey } from '../../common/bytes.js';
 import { formatInteger } from '../../common/decimal.js';
 import { ITEMS_PER_STEP, type Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
-import { run } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
 import { decodeReply, encodeReply } from '../entry/reply.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
-import { arg, integerArg } from './args.js';
-import { type Args, type CommandSpec, rkvCommand } from './spec.js';
+import { run } from '../spec/access.js';
+import { arg, integerArg } from '../spec/args.js';
+import { type Args, type CommandSpec, rkvCommand } from '../spec/spec.js';
 
 export const EXEC = 'rkv.exec';
 /** As the first member of a batch, makes a failed member roll back the whole batch. */

@@ -1,9 +1,10 @@
 /** RKV.USAGE, on which `rkv usage` is built. `usage-scan.ts` runs it. */
-import { run, scanPrefix } from '../access/access.js';
+
 import { REDIS } from '../access/categories.js';
-import { arg } from './args.js';
+import { run, scanPrefix } from '../spec/access.js';
+import { arg } from '../spec/args.js';
+import { type Args, type CommandSpec, rkvCommand } from '../spec/spec.js';
 import { boundArg, parseWalk } from './keyspace.js';
-import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 
 export const parseUsage = (args: Args) => ({
   position: parseWalk([arg(args, 0)]).position,

@@ -6,6 +6,13 @@
  * Clients see rounding errors and the order of the cells, so both must stay as they are in Redis.
  */
 
+export const METERS_PER_UNIT: Readonly<Record<string, number>> = {
+  M: 1,
+  KM: 1e3,
+  FT: 0.3048,
+  MI: 1609.34,
+};
+
 /** In degrees. */
 export interface Point {
   readonly longitude: number;

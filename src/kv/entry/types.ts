@@ -11,7 +11,7 @@ import type { CommitMergeRequest, MergeStepRequest } from '../../shard/merge.js'
 import type { SplitRequest } from '../../shard/split.js';
 import type { KeyMeta, KeyRef, TreeStats } from '../../storage/store/types.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
-import type { Chunk, Intent } from '../participant/intent.js';
+import type { Chunk, Intent } from './intent.js';
 
 /** The new state of one key. */
 export interface KeyWrite extends KeyRef {

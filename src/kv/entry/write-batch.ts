@@ -21,8 +21,8 @@ import {
 } from '../../storage/layout.js';
 import { TREE_ID_BYTES } from '../../storage/store/encoding/keys.js';
 import type { KeyMeta, KeyRef } from '../../storage/store/types.js';
-import { CHUNK, chunkBytes, INTENT, intentBytes } from '../participant/intent.js';
 import { editBytes, patchBytes, readEdit, writeEdits } from './edits.js';
+import { CHUNK, chunkBytes, INTENT, intentBytes } from './intent.js';
 import { readRecorded, writeReply } from './reply.js';
 import { readRequestId, writeRequestId } from './request-ids.js';
 import type {

@@ -25,9 +25,14 @@ import type { Revision } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
+import { fromKeyId, type IntentReply, type KeyId, toKeyId } from '../entry/intent.js';
 import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/types.js';
 import { batchBytes } from '../entry/write-batch.js';
 import { isJudgedByWrites, isNetGrowth, measureGrowth, neededDiskBytes } from '../growth.js';
+import { declaredLocks } from '../locks/declared-locks.js';
+import { clearScopeBehind, conflictsWithClear, NO_LOCKS } from '../locks/lock-scope.js';
+import { type Lock, LockTable } from '../locks/lock-table.js';
+import type { Reservations } from '../locks/reservations.js';
 import {
   completed,
   isRequest,
@@ -36,10 +41,6 @@ import {
   type OperationOf,
   type ShardWork,
 } from '../operation.js';
-import { declaredLocks } from '../participant/declared-locks.js';
-import { fromKeyId, type IntentReply, type KeyId, toKeyId } from '../participant/intent.js';
-import { clearScopeBehind, conflictsWithClear, NO_LOCKS } from '../participant/lock-scope.js';
-import { type Lock, LockTable } from '../participant/lock-table.js';
 import {
   type Blocked,
   type CommittedFlush,
@@ -50,7 +51,6 @@ import {
   type QueuedWaiter,
   type Refusal,
 } from '../participant/participant.js';
-import type { Reservations } from '../participant/reservations.js';
 import { type CommandRequest, coveredBuckets, type Request } from '../request.js';
 import {
   type Completed,
@@ -64,12 +64,8 @@ import { ownerOf } from '../sessions/owner.js';
 import type { Sessions } from '../sessions/sessions.js';
 import { toStoredResult } from '../sessions/stored-result.js';
 import { recordBytes } from '../sessions/table.js';
-import type { StateMachine } from '../state-machine.js';
-import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
-import { toKeyWrites } from './key-writes.js';
-import { ProposedState } from './proposed-state.js';
-import { checkRestoreAccess, isImportRole, restoreRole } from './restore-access.js';
-import { RestoreOperations } from './restore-operations.js';
+import { ProposedState } from '../source/proposed-state.js';
+import { checkRestoreAccess, isImportRole, restoreRole } from '../source/restore-access.js';
 import {
   type HandlerOutcome,
   type Interruption,
@@ -77,7 +73,11 @@ import {
   requestSeed,
   ShardSource,
   UNREADABLE,
-} from './shard-source.js';
+} from '../source/shard-source.js';
+import type { StateMachine } from '../state-machine.js';
+import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
+import { toKeyWrites } from './key-writes.js';
+import { RestoreOperations } from './restore-operations.js';
 
 export interface WriteRequest {
   readonly work: ShardWork;

@@ -4,11 +4,11 @@ import { EMPTY_BYTES } from '../../common/bytes.js';
 import { mapKey } from '../../common/map-key.js';
 import { newTreeId } from '../../storage/store/encoding/keys.js';
 import type { KeyRef } from '../../storage/store/types.js';
+import type { Mutation } from '../entry/mutation.js';
 import type { KeyWrite, TreeWrite } from '../entry/types.js';
-import type { Mutation } from '../handler/source.js';
+import { leafBytesFor, toTreeResult } from '../handler/tree-write.js';
 import { NONE, STRING } from '../handler/txn.js';
-import { leafBytesFor, toTreeResult } from '../tree-write.js';
-import type { ShardSource } from './shard-source.js';
+import type { ShardSource } from '../source/shard-source.js';
 
 const keyId = ({ database, key }: KeyRef): string => mapKey(`${database}:${key}`);
 const isSameKey = (a: KeyRef, b: KeyRef): boolean => a.key === b.key && a.database === b.database;

@@ -10,16 +10,16 @@ import { must } from '../../common/assert.js';
 import { type BackupKey, decodeChunk } from '../../rpc/codec/backup-chunk.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, ShardState } from '../../storage/store/types.js';
-import { clampTime } from '../commands/expiry.js';
+import type { Mutation } from '../entry/mutation.js';
 import type { LockChange, RestoreMarker } from '../entry/types.js';
-import type { Mutation } from '../handler/source.js';
+import { clampTime } from '../handler/time.js';
+import { leafBytesFor, newTree, openTree } from '../handler/tree-write.js';
 import { LIST, STRING } from '../handler/txn.js';
+import { belongsToWriter, type LockTable } from '../locks/lock-table.js';
 import type { OperationOf } from '../operation.js';
-import { belongsToWriter, type LockTable } from '../participant/lock-table.js';
 import { type Blocked, type Effects, effects } from '../participant/participant.js';
-import { leafBytesFor, newTree, openTree } from '../tree-write.js';
+import type { ShardSource } from '../source/shard-source.js';
 import { valueType } from '../types/registry.js';
-import type { ShardSource } from './shard-source.js';
 
 type RestoreEffects = Effects<'restore-start'>;
 

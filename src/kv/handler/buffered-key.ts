@@ -17,7 +17,7 @@ import { clipSegment, joinSegments, patchChunks, readSegments } from '../../stor
 import type { ElementView } from '../../storage/tree/element-view.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
 import { appendEdit, insertedBytes, type Tree, type TreeEdit } from '../../storage/tree/tree.js';
-import { leafBytesFor, newTree, openTree } from '../tree-write.js';
+import { type FlushTarget, isFlushed, type Mutation } from '../entry/mutation.js';
 import {
   BYTES_PER_STEP,
   EDIT_STEPS,
@@ -30,13 +30,8 @@ import {
 import { inNameOrder } from './bulk.js';
 import { CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
 import type { KeyspaceEvent, Notifier } from './events.js';
-import {
-  type FlushTarget,
-  isFlushed,
-  type Mutation,
-  type SourceKey,
-  type TxnSource,
-} from './source.js';
+import type { SourceKey, TxnSource } from './source.js';
+import { leafBytesFor, newTree, openTree } from './tree-write.js';
 import { type Element, type ElementRange, type Key, NONE, STRING, type Txn } from './txn.js';
 import type { UndoLog } from './undo-log.js';
 

@@ -10,17 +10,12 @@ import { MAX_KEY_BYTES } from '../../api/limits.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey } from '../../common/bytes.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { keyBucket } from '../../shard/slot.js';
-import { decodeCursor, encodeCursor, encodeCursorAt } from '../scan-cursor.js';
-import { newTree } from '../tree-write.js';
+import { type FlushTarget, isFlushed } from '../entry/mutation.js';
 import { EDIT_STEPS, KEY_STEPS, nameSteps } from './budget.js';
 import type { BufferedKey, KeyOwner } from './buffered-key.js';
-import {
-  type FlushTarget,
-  isFlushed,
-  type KeyQuery,
-  type KeyQueryResult,
-  type KeyWalk,
-} from './source.js';
+import { decodeCursor, encodeCursor, encodeCursorAt } from './scan-cursor.js';
+import type { KeyQuery, KeyQueryResult, KeyWalk } from './source.js';
+import { newTree } from './tree-write.js';
 import type { KeyPage } from './txn.js';
 
 /** A walk first fetches one page. If the transaction reads on, it fetches batches that grow. */

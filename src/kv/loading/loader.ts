@@ -13,7 +13,7 @@ import type { KeyRef, PageAddress, ShardState, TreeRef } from '../../storage/sto
 import { decodeTreeValue, type Page, type PageVersion } from '../../storage/tree/page.js';
 import { visitEdits } from '../../storage/tree/read-ahead.js';
 import type { TreeEdit } from '../../storage/tree/tree.js';
-import { toKeyId } from '../participant/intent.js';
+import { toKeyId } from '../entry/intent.js';
 
 /**
  * A load cannot be canceled, and holds its request in memory. While this many have outlived their

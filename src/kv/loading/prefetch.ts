@@ -8,9 +8,9 @@
 import { contains } from '../../shard/descriptor.js';
 import type { KeyRef, PrefetchRequest, ShardState } from '../../storage/store/types.js';
 import type { AppliedState } from '../apply.js';
+import { type Intent, writesOf } from '../entry/intent.js';
 import type { WriteBatch } from '../entry/types.js';
-import { type Intent, writesOf } from '../participant/intent.js';
-import { selectResolved } from '../participant/lock-table.js';
+import { selectResolved } from '../locks/lock-table.js';
 import { Loader, type PageWalk, type PendingEdits, type StoredRoot, walkEdits } from './loader.js';
 
 /** The entry that waits also loads for about this many writes of the entries after it. */

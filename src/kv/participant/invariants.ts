@@ -12,9 +12,9 @@
  */
 
 import { assert } from '../../common/assert.js';
+import { type KeyId, type LockScope, toKeyId } from '../entry/intent.js';
+import type { Grant, LockTable } from '../locks/lock-table.js';
 import type { OperationOf } from '../operation.js';
-import { type KeyId, type LockScope, toKeyId } from './intent.js';
-import type { Grant, LockTable } from './lock-table.js';
 
 /** The keys were free when they were granted, and every lock that was granted since had to respect them. */
 function assertNoConflict(

@@ -16,18 +16,6 @@ import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import { toBucketRanges } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
-import type { DatabaseClear, LockChange } from '../entry/types.js';
-import type { ShardSource } from '../evaluation/shard-source.js';
-import type { TimestampCache } from '../evaluation/timestamp-cache.js';
-import { firstExpiry, type Mutation } from '../handler/source.js';
-import { NONE as MISSING } from '../handler/txn.js';
-import type {
-  LockItem,
-  OperationKind,
-  OperationOf,
-  OperationResults,
-  ReadItem,
-} from '../operation.js';
 import {
   type ChunkLock,
   FULL_CHUNK_WEIGHT,
@@ -41,15 +29,18 @@ import {
   type LockScope,
   toKeyId,
   writesOf,
-} from './intent.js';
-import { assertMayPrepare, assertMayStage } from './invariants.js';
+} from '../entry/intent.js';
+import type { Mutation } from '../entry/mutation.js';
+import type { DatabaseClear, LockChange } from '../entry/types.js';
+import { firstExpiry } from '../handler/source.js';
+import { NONE as MISSING } from '../handler/txn.js';
 import {
   clearScopeBehind,
   conflictsWith,
   conflictsWithClear,
   isClearScope,
   NO_LOCKS,
-} from './lock-scope.js';
+} from '../locks/lock-scope.js';
 import {
   type Grant,
   type Lock,
@@ -58,9 +49,19 @@ import {
   type LockTable,
   selectResolved,
   toMarker,
-} from './lock-table.js';
+} from '../locks/lock-table.js';
+import type { Waiter } from '../locks/reservations.js';
+import type {
+  LockItem,
+  OperationKind,
+  OperationOf,
+  OperationResults,
+  ReadItem,
+} from '../operation.js';
+import type { ShardSource } from '../source/shard-source.js';
+import type { TimestampCache } from '../source/timestamp-cache.js';
+import { assertMayPrepare, assertMayStage } from './invariants.js';
 import { readItems } from './remote-reads.js';
-import type { Waiter } from './reservations.js';
 
 /** A write that must wait. */
 export interface Blocked {

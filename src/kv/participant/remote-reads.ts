@@ -10,11 +10,11 @@ import {
   type PageVersion,
   references,
 } from '../../storage/tree/page.js';
-import type { ShardSource } from '../evaluation/shard-source.js';
+import { fromKeyId } from '../entry/intent.js';
 import { NONE } from '../handler/txn.js';
 import type { PageProbe } from '../loading/loader.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../operation.js';
-import { fromKeyId } from './intent.js';
+import type { ShardSource } from '../source/shard-source.js';
 
 /** Values up to this size accompany a key's metadata, which usually saves a round trip. */
 export const INLINE_VALUE_BYTES = 16 * 1024;

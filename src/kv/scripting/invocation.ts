@@ -12,13 +12,13 @@ import {
 } from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import { asBuffer, toByteKey } from '../../common/bytes.js';
-import type { Access } from '../access/access.js';
 import { commandAccesses } from '../access/command-accesses.js';
 import { type Denial, denialText, Permissions } from '../access/permissions.js';
-import { isPublish, parseMessage } from '../commands/publish.js';
-import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
-import { unsupportedCommandText } from '../commands/unsupported.js';
 import type { Txn } from '../handler/txn.js';
+import type { Access } from '../spec/access.js';
+import { isPublish, parseMessage } from '../spec/publish-args.js';
+import { type Args, type CommandSpec, fitsArity, isWrite } from '../spec/spec.js';
+import { unsupportedCommandText } from '../spec/unsupported.js';
 import { defaultJsonSettings } from './libraries/cjson.js';
 import { type Protocol, scriptError } from './replies.js';
 import { FORBIDDEN_COMMANDS, findServerCommand, type ServerCommand } from './server-commands.js';

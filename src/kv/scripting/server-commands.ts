@@ -8,12 +8,12 @@ import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { bulk, OK, type Reply } from '../../api/reply.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { REDIS } from '../access/categories.js';
-import { arg, optionToken } from '../commands/args.js';
-import { CHANNEL_TOO_LONG } from '../commands/publish.js';
-import type { Args } from '../commands/spec.js';
 import { KEY_STEPS } from '../handler/budget.js';
 import { NOT_AN_INTEGER } from '../handler/errors.js';
 import type { Audience, Txn } from '../handler/txn.js';
+import { arg, optionToken } from '../spec/args.js';
+import { CHANNEL_TOO_LONG } from '../spec/publish-args.js';
+import type { Args } from '../spec/spec.js';
 import { scriptError } from './replies.js';
 
 export interface ServerCommand extends AclCommand {

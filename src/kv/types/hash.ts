@@ -15,9 +15,9 @@ import { mapKey } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import { weightOf } from '../../storage/store/expiry-index.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
-import { toClusterTime, toUnixTime } from '../commands/expiry.js';
 import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT, CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE } from '../handler/errors.js';
+import { toClusterTime, toUnixTime } from '../handler/time.js';
 import { type Element, HASH, type Key, type Txn } from '../handler/txn.js';
 import {
   decodeMember,

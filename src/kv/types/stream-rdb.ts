@@ -1,7 +1,7 @@
 /** DUMP and RESTORE of streams. */
 import { must } from '../../common/assert.js';
-import type { RdbStreamItem } from '../encodings/rdb-stream.js';
 import type { Txn } from '../handler/txn.js';
+import type { RdbStreamItem } from './rdb/rdb-stream.js';
 import { Stream, type StreamEntry } from './stream.js';
 import { ConsumerGroup, mapGroupTimes } from './stream-group.js';
 import type { ValueType } from './value-type.js';

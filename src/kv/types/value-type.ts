@@ -1,7 +1,7 @@
 /** The hooks through which generic commands handle each data type. */
 import type { EpochMs } from '../../common/time.js';
-import type { RdbItems } from '../encodings/rdb-object.js';
 import type { Element, Key, Txn } from '../handler/txn.js';
+import type { RdbItems } from './rdb/rdb-object.js';
 
 /** The cost of decoding and naming one member. */
 export const RESTORED_ITEM_STEPS = 100;

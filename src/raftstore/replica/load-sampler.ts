@@ -6,8 +6,8 @@
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import { SampleCountdown } from '../../common/sampling.js';
+import { fromKeyId } from '../../kv/entry/intent.js';
 import { isRequest, type LockItem, type Operation, type ShardWork } from '../../kv/operation.js';
-import { fromKeyId } from '../../kv/participant/intent.js';
 import { membersOf, namedKeys, toKeyRef } from '../../kv/request.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';

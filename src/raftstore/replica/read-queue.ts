@@ -16,11 +16,11 @@
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
-import type { ReadResult } from '../../kv/evaluation/shard-source.js';
-import { UNREADABLE } from '../../kv/evaluation/shard-source.js';
+import type { Lock } from '../../kv/locks/lock-table.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
-import type { Lock } from '../../kv/participant/lock-table.js';
 import { BUSY_AFTER_MS } from '../../kv/routing.js';
+import type { ReadResult } from '../../kv/source/shard-source.js';
+import { UNREADABLE } from '../../kv/source/shard-source.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { ReadState } from '../../raft/types.js';
 import type { LogIndex } from '../../shard/ids.js';

@@ -38,6 +38,7 @@ import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { encodeEntry } from '../../kv/entry/codec.js';
+import { type KeyId, toKeyId } from '../../kv/entry/intent.js';
 import {
   ENTRY_VERSION,
   type EntryPayload,
@@ -53,9 +54,8 @@ import {
   type Outcome,
   type ReadLike,
 } from '../../kv/evaluation/evaluator.js';
-import type { RunContext } from '../../kv/evaluation/shard-source.js';
-import { UNREADABLE } from '../../kv/evaluation/shard-source.js';
 import { MAX_ABANDONED_LOADS } from '../../kv/loading/loader.js';
+import { isClearScope } from '../../kv/locks/lock-scope.js';
 import {
   isRequest,
   isTxnOperation,
@@ -63,11 +63,11 @@ import {
   type OperationResults,
   type ShardWork,
 } from '../../kv/operation.js';
-import { type KeyId, toKeyId } from '../../kv/participant/intent.js';
-import { isClearScope } from '../../kv/participant/lock-scope.js';
 import type { Blocked, QueuedWaiter } from '../../kv/participant/participant.js';
 import { namedKeys } from '../../kv/request.js';
 import { BUSY_AFTER_MS, LOCK_RESEND_MS } from '../../kv/routing.js';
+import type { RunContext } from '../../kv/source/shard-source.js';
+import { UNREADABLE } from '../../kv/source/shard-source.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
 import { limitShare } from '../../shard/descriptor.js';

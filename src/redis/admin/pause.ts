@@ -1,7 +1,7 @@
 /** Implements CLIENT PAUSE for this node's Redis clients. */
 
 import type { Clock, Timer } from '../../common/clock.js';
-import { isPublish } from '../../kv/commands/publish.js';
+import { isPublish } from '../../kv/spec/publish-args.js';
 import type { Client } from '../connection/client.js';
 import type { CommandInfo } from './stats.js';
 

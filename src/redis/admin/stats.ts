@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { isArrayReply, type Reply } from '../../api/reply.js';
 import type { ApiMetrics } from '../../common/metrics.js';
-import { isPublish } from '../../kv/commands/publish.js';
-import type { BaseSpec } from '../../kv/commands/spec.js';
+import { isPublish } from '../../kv/spec/publish-args.js';
+import type { BaseSpec } from '../../kv/spec/spec.js';
 
 /** A registered command without its handler, as needed by the slow log and CLIENT PAUSE. */
 export interface CommandInfo {

@@ -2,9 +2,9 @@
 
 import { bulk, OK, type Reply, setReply } from '../../api/reply.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
-import { scanPrefix } from '../../kv/access/access.js';
-import { integerArg, optionToken } from '../../kv/commands/args.js';
 import { CommandError, SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import { scanPrefix } from '../../kv/spec/access.js';
+import { integerArg, optionToken } from '../../kv/spec/args.js';
 import type { Tracker } from '../connection/tracker.js';
 import type { LocalCall } from '../registry.js';
 import { failure, fieldsReply, text } from './replies.js';

@@ -4,8 +4,8 @@ import { MAX_KEY_BYTES, MAX_REPLY_BYTES } from '../../api/limits.js';
 import { bulk, OK, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
-import { arg, optionToken } from '../../kv/commands/args.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import { arg, optionToken } from '../../kv/spec/args.js';
 import {
   type ClientCommand,
   type ClientCommandResult,

@@ -7,8 +7,8 @@ import { type Fields, formatFields } from '../../api/info.js';
 import { mapReply, OK, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
-import { arg } from '../../kv/commands/args.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
+import { arg } from '../../kv/spec/args.js';
 import { keySlot, SLOTS } from '../../shard/slot.js';
 import {
   clusterReplicas,

@@ -4,9 +4,9 @@ import { glob } from '../../api/glob.js';
 import { MODULES } from '../../api/info.js';
 import { mapReply, type Reply, setReply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
-import { arg, optionToken } from '../../kv/commands/args.js';
-import { allowsArgc, type KeyFlag, type KeyPositions } from '../../kv/commands/spec.js';
 import { SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import { arg, optionToken } from '../../kv/spec/args.js';
+import { allowsArgc, type KeyFlag, type KeyPositions } from '../../kv/spec/spec.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import {
   keyIndexes,

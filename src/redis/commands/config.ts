@@ -3,8 +3,8 @@
 import { glob } from '../../api/glob.js';
 import { mapReply, OK, type Reply, replyByProtocol, toPairs } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
-import { arg, optionToken } from '../../kv/commands/args.js';
 import { SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import { arg, optionToken } from '../../kv/spec/args.js';
 import { SECRET_NAME } from '../../server/auth/audit-target.js';
 import type { LocalCall } from '../registry.js';
 import { failure, MAX_NAMES, TOO_MANY_NAMES, text } from './replies.js';

@@ -4,7 +4,7 @@ import { glob } from '../../api/glob.js';
 import { OK, type Reply, unwrapReply } from '../../api/reply.js';
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
-import { optionToken } from '../../kv/commands/args.js';
+import { optionToken } from '../../kv/spec/args.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { failure, wrongArgumentsText } from './replies.js';
 import { container } from './spec-builders.js';

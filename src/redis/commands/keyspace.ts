@@ -1,7 +1,7 @@
 /**
  * SCAN, KEYS and DBSIZE outside MULTI. They normally take no locks, and show a cluster client only this node's
  * share of the keys. Scans proceed in bucket order, one shard at a time. The cursor format is in
- * `kv/scan-cursor.ts`.
+ * `kv/handler/scan-cursor.ts`.
  */
 
 import { LRUCache } from 'lru-cache';
@@ -13,8 +13,6 @@ import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../../common/bytes.
 import { formatInteger } from '../../common/decimal.js';
 import { parseCursor, parseScanOptions } from '../../kv/commands/scan-options.js';
 import { findSpec } from '../../kv/commands/table.js';
-import { hasKeySetChanged, type KeySetReport } from '../../kv/key-set.js';
-import { commandRequest } from '../../kv/request.js';
 import {
   decodeCursor,
   decodePosition,
@@ -22,7 +20,9 @@ import {
   encodePosition,
   keyHash,
   type ScanPosition,
-} from '../../kv/scan-cursor.js';
+} from '../../kv/handler/scan-cursor.js';
+import { hasKeySetChanged, type KeySetReport } from '../../kv/key-set.js';
+import { commandRequest } from '../../kv/request.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { keyBucket, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { ReplySpool } from '../connection/spool.js';

@@ -3,7 +3,7 @@
 import { bulk, mapReply, OK, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
-import { arg } from '../../kv/commands/args.js';
+import { arg } from '../../kv/spec/args.js';
 import { timedCommands } from '../admin/info.js';
 import type { LocalCall } from '../registry.js';
 import { failure, fieldsReply, text } from './replies.js';

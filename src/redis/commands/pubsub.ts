@@ -9,9 +9,9 @@ import {
 } from '../../cluster/pubsub/subscriptions.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { Steps } from '../../common/steps.js';
-import { CHANNEL_TOO_LONG } from '../../kv/commands/publish.js';
-import type { Args } from '../../kv/commands/spec.js';
 import { CommandError } from '../../kv/handler/errors.js';
+import { CHANNEL_TOO_LONG } from '../../kv/spec/publish-args.js';
+import type { Args } from '../../kv/spec/spec.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { ClientSubscriber } from '../connection/subscriber.js';
 import type { LocalCall, LocalSpec } from '../registry.js';

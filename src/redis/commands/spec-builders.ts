@@ -5,7 +5,7 @@
  * gives the name, the usage and the arity. Unless a row says otherwise, it has no flags and is O(1).
  */
 import type { Reply } from '../../api/reply.js';
-import type { CommandGroup } from '../../kv/commands/spec.js';
+import type { CommandGroup } from '../../kv/spec/spec.js';
 import type { ContainerSpec, LocalSpec, RunnableSpec } from '../registry.js';
 
 export const NODE_LOCAL_NOTE = 'Applies to this node only.';

@@ -18,7 +18,6 @@ import {
   SLICE_MS,
   TimeSlice,
 } from '../../common/steps.js';
-import type { Args } from '../../kv/commands/spec.js';
 import { CommandError, wrongArityText } from '../../kv/handler/errors.js';
 import {
   type BatchMember,
@@ -28,6 +27,7 @@ import {
   MAX_GROUPED_BYTES,
   type Request,
 } from '../../kv/request.js';
+import type { Args } from '../../kv/spec/spec.js';
 import { checkWatched } from '../../server/validator.js';
 import { audit, authorize } from '../authorize.js';
 import { ReplyWriter } from '../codec/reply-writer.js';

@@ -1,9 +1,9 @@
 /** The rules of Redis Cluster that the cluster port enforces: MOVED redirects and a single database. */
 
 import { parseInteger } from '../../common/decimal.js';
-import { optionToken } from '../../kv/commands/args.js';
-import type { Args } from '../../kv/commands/spec.js';
 import type { Request } from '../../kv/request.js';
+import { optionToken } from '../../kv/spec/args.js';
+import type { Args } from '../../kv/spec/spec.js';
 import type { Slot } from '../../shard/ids.js';
 import { keySlot, slotToBucket } from '../../shard/slot.js';
 import type { Client, Mode } from '../connection/client.js';

@@ -7,7 +7,6 @@
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Trace } from '../../common/trace.js';
-import type { Args } from '../../kv/commands/spec.js';
 import { companionsOf, MAX_COMPANIONS } from '../../kv/companions.js';
 import {
   isPublishRequest,
@@ -15,6 +14,7 @@ import {
   MAX_GROUPED_REQUESTS,
   type Request,
 } from '../../kv/request.js';
+import type { Args } from '../../kv/spec/spec.js';
 import type { Slot } from '../../shard/ids.js';
 import { slotToBucket } from '../../shard/slot.js';
 import type { QueuedCommand } from '../connection/client.js';

@@ -26,7 +26,6 @@ import type { MonoMs } from '../../common/time.js';
 import { Phase, Trace } from '../../common/trace.js';
 import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
 import { acceptRepeatedChange } from '../../kv/commands/functions.js';
-import type { Args } from '../../kv/commands/spec.js';
 import {
   type CommandRequest,
   commandRequest,
@@ -35,6 +34,7 @@ import {
   type Request,
   type SingleRequest,
 } from '../../kv/request.js';
+import type { Args } from '../../kv/spec/spec.js';
 import { SHED } from '../../server/admission.js';
 import { USER_CHANGED } from '../../server/auth/caller.js';
 import { parseRequest } from '../../server/validator.js';

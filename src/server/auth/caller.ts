@@ -5,7 +5,6 @@ import { DEFAULT_USER, type Grants } from '../../api/users.js';
 import type { Authority, Routed } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
-import { type Access, run, scanPrefix } from '../../kv/access/access.js';
 import { REDIS } from '../../kv/access/categories.js';
 import { commandAccesses } from '../../kv/access/command-accesses.js';
 import { type Denial, Permissions } from '../../kv/access/permissions.js';
@@ -17,6 +16,7 @@ import {
   type Request,
   type SingleRequest,
 } from '../../kv/request.js';
+import { type Access, run, scanPrefix } from '../../kv/spec/access.js';
 
 export const USER_CHANGED = new RkvError(
   'NOT_READY',

@@ -2,12 +2,12 @@
 
 import { adminCommand, BACKUP, CLUSTER_ADMIN } from '../../api/acl-rules.js';
 import type { RkvError } from '../../common/errors.js';
-import { run } from '../../kv/access/access.js';
 import { FETCH_FUNCTIONS } from '../../kv/commands/functions.js';
 import { FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
 import { DROP_INDEX, EDIT_INDEX, FINISH_ALTER, SET_INDEX } from '../../kv/commands/search.js';
 import { CATALOG_EDITS } from '../../kv/commands/search-edits.js';
 import { type CommandRequest, commandsOf, type Request } from '../../kv/request.js';
+import { run } from '../../kv/spec/access.js';
 import { METHODS } from '../../rpc/codec/generated/admin-schema.js';
 import type { Caller } from './caller.js';
 

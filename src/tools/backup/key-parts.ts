@@ -4,7 +4,7 @@ import { bytesField, formatTimestamp } from '../../api/kv-json.js';
 import type { Command } from '../../api/request.js';
 import { asBuffer, type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import { clampTime } from '../../kv/commands/expiry.js';
+import { clampTime } from '../../kv/handler/time.js';
 import {
   type Element,
   HASH,

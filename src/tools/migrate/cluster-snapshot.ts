@@ -13,12 +13,12 @@ import { must } from '../../common/assert.js';
 import { asBuffer, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { clampTime } from '../../kv/commands/expiry.js';
-import { encodeString, RdbReader } from '../../kv/encodings/rdb-strings.js';
+import { clampTime } from '../../kv/handler/time.js';
 import { type Element, JSON_DOCUMENT, STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isCatalog } from '../../kv/search/catalog.js';
 import { catalogIndexes } from '../../kv/search/language/index-args.js';
+import { encodeString, RdbReader } from '../../kv/types/rdb/rdb-strings.js';
 import {
   type BackupChunk,
   type BackupKey,

@@ -9,23 +9,23 @@ import { replyError } from '../../api/reply.js';
 import { fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
-import { decodeDocument } from '../../kv/encodings/rdb-json.js';
-import { MODULE, ModuleReader, skipModuleFields } from '../../kv/encodings/rdb-module.js';
+import { BAD_FORMAT, CommandError } from '../../kv/handler/errors.js';
+import { decodeDocument } from '../../kv/types/rdb/rdb-json.js';
+import { MODULE, ModuleReader, skipModuleFields } from '../../kv/types/rdb/rdb-module.js';
 import {
   decodeValue,
   encodeValue,
   isValkeyVersion,
   RDB_VERSIONS,
   type RdbValue,
-} from '../../kv/encodings/rdb-object.js';
+} from '../../kv/types/rdb/rdb-object.js';
 import {
   type ByteSource,
   encodeLength,
   encodeString,
   encodeTime,
   RdbReader,
-} from '../../kv/encodings/rdb-strings.js';
-import { BAD_FORMAT, CommandError } from '../../kv/handler/errors.js';
+} from '../../kv/types/rdb/rdb-strings.js';
 import { moduleOmission, OMISSIONS } from './omissions.js';
 import {
   CHUNK_BYTES,

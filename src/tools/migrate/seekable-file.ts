@@ -14,7 +14,7 @@ import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { RkvError } from '../../common/errors.js';
-import type { ByteSource } from '../../kv/encodings/rdb-strings.js';
+import type { ByteSource } from '../../kv/types/rdb/rdb-strings.js';
 import { fileError } from '../output-file.js';
 
 const BLOCK_BYTES = 64 * 1024;

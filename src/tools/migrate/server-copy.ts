@@ -11,7 +11,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { USER_DATABASES } from '../../api/limits.js';
 import { type ErrorCode, RkvError } from '../../common/errors.js';
-import { encodeString, RdbReader } from '../../kv/encodings/rdb-strings.js';
+import { encodeString, RdbReader } from '../../kv/types/rdb/rdb-strings.js';
 import { readKeys } from './key-reader.js';
 import { OMISSIONS } from './omissions.js';
 import { readRdb, verifyRdb } from './rdb-file.js';

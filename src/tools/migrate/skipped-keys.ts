@@ -8,9 +8,9 @@ import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Command } from '../../api/request.js';
 import { toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import { arg, optionToken } from '../../kv/commands/args.js';
-import { keyIndexes } from '../../kv/commands/spec.js';
 import { findSpec } from '../../kv/commands/table.js';
+import { arg, optionToken } from '../../kv/spec/args.js';
+import { keyIndexes } from '../../kv/spec/spec.js';
 import { fileError } from '../output-file.js';
 import { describeKey } from './records.js';
 

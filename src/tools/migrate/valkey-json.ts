@@ -6,7 +6,7 @@
  */
 import type { Command } from '../../api/request.js';
 import { asBuffer, toByteKey } from '../../common/bytes.js';
-import { arg } from '../../kv/commands/args.js';
+import { arg } from '../../kv/spec/args.js';
 
 /**
  * One name or index. Valkey has other escapes, treats `/` and `~` as JSON Pointer syntax, and does

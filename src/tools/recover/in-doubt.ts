@@ -5,9 +5,9 @@
 import { fromByteKey } from '../../common/bytes.js';
 import { NameSet } from '../../common/map-key.js';
 import { decodeEntry } from '../../kv/entry/codec.js';
-import { fromKeyId, type Intent, toKeyId, writesOf } from '../../kv/participant/intent.js';
-import { lockedKeys } from '../../kv/participant/lock-scope.js';
-import { type LockTable, readStagedWrites } from '../../kv/participant/lock-table.js';
+import { fromKeyId, type Intent, toKeyId, writesOf } from '../../kv/entry/intent.js';
+import { lockedKeys } from '../../kv/locks/lock-scope.js';
+import { type LockTable, readStagedWrites } from '../../kv/locks/lock-table.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { LogEntry } from '../../storage/wal/log.js';

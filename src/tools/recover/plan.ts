@@ -13,7 +13,7 @@ import {
 } from '../../cluster/metadata/cluster-metadata.js';
 import { must } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
-import { LockTable } from '../../kv/participant/lock-table.js';
+import { LockTable } from '../../kv/locks/lock-table.js';
 import { CATALOG_KEY } from '../../kv/search/catalog.js';
 import { contains } from '../../shard/descriptor.js';
 import { META_GROUP, nodeId } from '../../shard/ids.js';

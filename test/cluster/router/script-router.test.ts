@@ -12,7 +12,7 @@ import type { MonoMs } from '../../../src/common/time.js';
 import { Permissions } from '../../../src/kv/access/permissions.js';
 import { FETCH_SCRIPTS } from '../../../src/kv/commands/scripting.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import { groupRequest, type Request, toRequest } from '../../../src/kv/request.js';
 import {
   MAX_STORED_SCRIPTS,

@@ -5,8 +5,8 @@ import type { AttemptDeps } from '../../../src/cluster/txn/attempt.js';
 import { LockingAttempt } from '../../../src/cluster/txn/locking-attempt.js';
 import { CONFLICT } from '../../../src/cluster/txn/transaction.js';
 import { monoMs } from '../../../src/common/time.js';
+import { encodeWrites } from '../../../src/kv/entry/intent.js';
 import type { BucketItem } from '../../../src/kv/operation.js';
-import { encodeWrites } from '../../../src/kv/participant/intent.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { environment, MSET, newTransaction, withClientId } from './support.js';
 

@@ -10,7 +10,7 @@ import {
 } from '../../../src/cluster/txn/transaction.js';
 import { CommitMetrics } from '../../../src/common/metrics.js';
 import { type EpochMs, epochMs, type MonoMs } from '../../../src/common/time.js';
-import { declaredLocks } from '../../../src/kv/participant/declared-locks.js';
+import { declaredLocks } from '../../../src/kv/locks/declared-locks.js';
 import { commandRequest } from '../../../src/kv/request.js';
 import { command } from '../../kv/support/memory-keyspace.js';
 import { manualClock } from '../../support/manual-clock.js';

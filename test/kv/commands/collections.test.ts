@@ -6,10 +6,10 @@
 import { describe, expect, it } from 'vitest';
 import { crc64 } from '../../../src/common/checksum.js';
 import { createPrng } from '../../../src/common/prng.js';
-import { fitsArity, isWrite } from '../../../src/kv/commands/spec.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { OVER_BUDGET } from '../../../src/kv/handler/budget.js';
+import { fitsArity, isWrite } from '../../../src/kv/spec/spec.js';
 import { randomSequence } from '../../redis/differential/sequences.js';
 import { Driver, show } from '../driver.js';
 import {

@@ -6,7 +6,7 @@ import { MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import { isErrorReply } from '../../../src/api/reply.js';
 import { crc64 } from '../../../src/common/checksum.js';
 import type { EpochMs } from '../../../src/common/time.js';
-import { encodeValue, type RdbField } from '../../../src/kv/encodings/rdb-object.js';
+import { encodeValue, type RdbField } from '../../../src/kv/types/rdb/rdb-object.js';
 import { bytes, Driver } from '../driver.js';
 import { command, longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
 

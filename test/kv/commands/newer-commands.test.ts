@@ -1,7 +1,7 @@
 /** What the comparisons with Redis 8.8 and Valkey 9 cannot check about XNACK, INCREX and BYPOLYGON. */
 import { beforeEach, expect, it } from 'vitest';
 import { parseEventFlags } from '../../../src/api/keyspace-events.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import { mapGroupTimes } from '../../../src/kv/types/stream-group.js';
 import { command, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
 import { messagesOf } from '../support/notifications.js';

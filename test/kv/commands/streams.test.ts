@@ -5,7 +5,7 @@ import type { Reply } from '../../../src/api/reply.js';
 import { must } from '../../../src/common/assert.js';
 import { crc64 } from '../../../src/common/checksum.js';
 import { parseStreamRead, resolveLastIds } from '../../../src/kv/commands/stream-reads.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import type { Element } from '../../../src/kv/handler/txn.js';
 import { mapGroupTimes } from '../../../src/kv/types/stream-group.js';
 import { command, commandKeys, MemoryKeyspace, plain } from '../support/memory-keyspace.js';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { isErrorReply } from '../../../src/api/reply.js';
 import { createPrng } from '../../../src/common/prng.js';
-import { isWrite, keyIndexes } from '../../../src/kv/commands/spec.js';
 import { COMMAND_TABLE, normalizeCommand } from '../../../src/kv/commands/table.js';
 import { encodeReply } from '../../../src/kv/entry/reply.js';
+import { isWrite, keyIndexes } from '../../../src/kv/spec/spec.js';
 import { command, MemoryKeyspace } from '../support/memory-keyspace.js';
 
 const KEYS = ['string', 'hash', 'list', 'set', 'zset', 'missing'];

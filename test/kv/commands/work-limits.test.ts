@@ -4,12 +4,12 @@ import { expect, it } from 'vitest';
 import { bulk } from '../../../src/api/reply.js';
 import { crc64 } from '../../../src/common/checksum.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
-import { encodeListpack } from '../../../src/kv/encodings/listpack.js';
-import { encodeLength, encodeString } from '../../../src/kv/encodings/rdb-strings.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import { OVER_BUDGET } from '../../../src/kv/handler/budget.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
 import { CommandError } from '../../../src/kv/handler/errors.js';
 import { toRequest } from '../../../src/kv/request.js';
+import { encodeListpack } from '../../../src/kv/types/rdb/listpack.js';
+import { encodeLength, encodeString } from '../../../src/kv/types/rdb/rdb-strings.js';
 import { command, longBudget, MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
 
 const LONG = 'x'.repeat(16_000);

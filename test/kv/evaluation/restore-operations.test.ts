@@ -2,8 +2,8 @@
 import { beforeEach, expect, it } from 'vitest';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/api/limits.js';
 import { readChunks } from '../../../src/cluster/backup/read-chunks.js';
+import { toKeyId } from '../../../src/kv/entry/intent.js';
 import type { Operation } from '../../../src/kv/operation.js';
-import { toKeyId } from '../../../src/kv/participant/intent.js';
 import { encodeChunk, parseChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { revision } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';

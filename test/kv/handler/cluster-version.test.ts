@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import { MemoryKeyspace } from '../support/memory-keyspace.js';
 
 it('refuses a feature until the cluster version has reached its gate', () => {

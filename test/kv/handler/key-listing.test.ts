@@ -5,9 +5,9 @@ import { ATOMIC_FLUSH_CLUSTER_VERSION } from '../../../src/api/cluster-versions.
 import type { Command } from '../../../src/api/request.js';
 import { Permissions } from '../../../src/kv/access/permissions.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
+import { execute } from '../../../src/kv/execution/execute.js';
 import { SHORT_BUDGET } from '../../../src/kv/handler/budget.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
-import { execute } from '../../../src/kv/handler/execute.js';
 import { commandRequest, groupRequest, toRequest } from '../../../src/kv/request.js';
 import { command, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
 

@@ -3,15 +3,15 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
+import { encodeWrites, FULL_CHUNK_WEIGHT } from '../../../src/kv/entry/intent.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
+import { LockTable } from '../../../src/kv/locks/lock-table.js';
 import type {
   Operation,
   OperationOf,
   OperationResults,
   PrepareItem,
 } from '../../../src/kv/operation.js';
-import { encodeWrites, FULL_CHUNK_WEIGHT } from '../../../src/kv/participant/intent.js';
-import { LockTable } from '../../../src/kv/participant/lock-table.js';
 import { revision } from '../../../src/shard/ids.js';
 import { at, bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
 

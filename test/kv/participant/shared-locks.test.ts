@@ -2,8 +2,8 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { encodeWrites, INTENT, type Intent } from '../../../src/kv/entry/intent.js';
 import type { OperationOf } from '../../../src/kv/operation.js';
-import { encodeWrites, INTENT, type Intent } from '../../../src/kv/participant/intent.js';
 import { revision } from '../../../src/shard/ids.js';
 import { decode, encode } from '../../../src/storage/layout.js';
 import { at, bucketOf, command, Driver, lockOperation, toWork } from '../driver.js';

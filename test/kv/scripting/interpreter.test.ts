@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { ALL_GRANTS, type Grants } from '../../../src/api/users.js';
 import { Permissions } from '../../../src/kv/access/permissions.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import { toRequest } from '../../../src/kv/request.js';
 import { Invocation } from '../../../src/kv/scripting/invocation.js';
 import { LuaInstance } from '../../../src/kv/scripting/wasm.js';

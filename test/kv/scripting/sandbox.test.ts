@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import { OVER_BUDGET, SHORT_BUDGET, SHORT_STEPS } from '../../../src/kv/handler/budget.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
 import { toRequest } from '../../../src/kv/request.js';
 import { withInterpreter } from '../../../src/kv/scripting/interpreter.js';
 import {

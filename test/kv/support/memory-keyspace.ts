@@ -5,27 +5,27 @@ import type { Command } from '../../../src/api/request.js';
 import { assert, must } from '../../../src/common/assert.js';
 import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs } from '../../../src/common/time.js';
-import { fitsArity } from '../../../src/kv/commands/spec.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
+import type { Mutation } from '../../../src/kv/entry/mutation.js';
+import { isFlushed } from '../../../src/kv/entry/mutation.js';
 import type { TreeWrite } from '../../../src/kv/entry/types.js';
+import { BufferedTxn } from '../../../src/kv/execution/buffered-txn.js';
 import { type Budget, SHORT_BUDGET } from '../../../src/kv/handler/budget.js';
-import { BufferedTxn } from '../../../src/kv/handler/buffered-txn.js';
 import { TxnAbortedError } from '../../../src/kv/handler/errors.js';
+import { complementHash, keyHash } from '../../../src/kv/handler/scan-cursor.js';
 import type {
   Absence,
   ChannelId,
   KeyQuery,
   KeyQueryResult,
   KeyWalk,
-  Mutation,
   SourceKey,
   TxnSource,
 } from '../../../src/kv/handler/source.js';
-import { isFlushed } from '../../../src/kv/handler/source.js';
+import { leafBytesFor, toTreeResult } from '../../../src/kv/handler/tree-write.js';
 import { STRING } from '../../../src/kv/handler/txn.js';
 import { namedKeys, type Request, toRequest } from '../../../src/kv/request.js';
-import { complementHash, keyHash } from '../../../src/kv/scan-cursor.js';
-import { leafBytesFor, toTreeResult } from '../../../src/kv/tree-write.js';
+import { fitsArity } from '../../../src/kv/spec/spec.js';
 import type { Revision } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { newTreeId } from '../../../src/storage/store/encoding/keys.js';

@@ -5,7 +5,7 @@ import {
   MAX_WATCH_SELECTORS,
   MAX_WATCH_VALUE_BYTES,
 } from '../../../src/api/watch.js';
-import { MAX_VISITED_EVENTS, readHistory } from '../../../src/kv/watch/read.js';
+import { MAX_VISITED_EVENTS, readHistory } from '../../../src/kv/reads/watch.js';
 import { endOfRevision, type Position } from '../../../src/kv/watch/records.js';
 import { Driver } from '../driver.js';
 

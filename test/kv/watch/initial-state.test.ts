@@ -1,7 +1,7 @@
 /** The pages of existing keys with which a watch can begin. */
 import { expect, it, vi } from 'vitest';
-import { SCAN_LIMITS } from '../../../src/kv/scan.js';
-import { readInitialState } from '../../../src/kv/watch/read.js';
+import { SCAN_LIMITS } from '../../../src/kv/reads/scan.js';
+import { readInitialState } from '../../../src/kv/reads/watch.js';
 import { endOfRevision } from '../../../src/kv/watch/records.js';
 import { Driver } from '../driver.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { toKeyId } from '../../../src/kv/participant/intent.js';
+import { toKeyId } from '../../../src/kv/entry/intent.js';
 import { batchRequest, commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { LoadSampler } from '../../../src/raftstore/replica/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/shard/slot.js';

@@ -3,8 +3,8 @@ import { LEASE, LINEARIZABLE, type ReadConsistency } from '../../../src/api/requ
 import { PipelineWindow } from '../../../src/common/adaptive-batcher.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { MonoMs } from '../../../src/common/time.js';
-import type { ReadResult } from '../../../src/kv/evaluation/shard-source.js';
 import { commandRequest } from '../../../src/kv/request.js';
+import type { ReadResult } from '../../../src/kv/source/shard-source.js';
 import type { StateMachine } from '../../../src/kv/state-machine.js';
 import { ReadQueue } from '../../../src/raftstore/replica/read-queue.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';

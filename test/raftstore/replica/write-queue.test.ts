@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Command } from '../../../src/api/request.js';
 import { PipelineWindow } from '../../../src/common/adaptive-batcher.js';
+import { toKeyId } from '../../../src/kv/entry/intent.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
-import { toKeyId } from '../../../src/kv/participant/intent.js';
 import { toKeyRef } from '../../../src/kv/request.js';
 import type { ProposalResult } from '../../../src/raft/types.js';
 import type {

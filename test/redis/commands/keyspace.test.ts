@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { replyOf } from '../../../src/api/reply.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
-import { encodePosition, keyHash } from '../../../src/kv/scan-cursor.js';
+import { encodePosition, keyHash } from '../../../src/kv/handler/scan-cursor.js';
 import { cacheCursor } from '../../../src/redis/commands/keyspace.js';
 import type { RespShardInfo } from '../../../src/redis/discovery/topology.js';
 import { startRespServer } from '../../../src/redis/server.js';

@@ -3,7 +3,7 @@
  * checks the stored records. Also counts what happens to shards while they have chunks.
  */
 
-import type { LockTable } from '../../../src/kv/participant/lock-table.js';
+import type { LockTable } from '../../../src/kv/locks/lock-table.js';
 import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { GroupId, NodeId } from '../../../src/shard/ids.js';

@@ -9,13 +9,13 @@
  */
 
 import type { ByteKey } from '../../../src/common/bytes.js';
-import type { ReadResult } from '../../../src/kv/evaluation/shard-source.js';
 import {
   type IndexOperation,
   isIndexOperation,
   type OperationOf,
   type OperationResults,
 } from '../../../src/kv/operation.js';
+import type { ReadResult } from '../../../src/kv/source/shard-source.js';
 import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { GroupId, NodeId } from '../../../src/shard/ids.js';
 import { BUCKETS } from '../../../src/shard/slot.js';

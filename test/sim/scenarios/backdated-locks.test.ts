@@ -6,7 +6,7 @@
  */
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { TimestampCache } from '../../../src/kv/evaluation/timestamp-cache.js';
+import { TimestampCache } from '../../../src/kv/source/timestamp-cache.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { requestJob, requestMerge } from '../jobs.js';

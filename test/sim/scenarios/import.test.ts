@@ -6,7 +6,7 @@ import type { Command } from '../../../src/api/request.js';
 import { statusTable } from '../../../src/cli/status-view.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { Options } from '../../../src/config/options.js';
-import type { LockTable } from '../../../src/kv/participant/lock-table.js';
+import type { LockTable } from '../../../src/kv/locks/lock-table.js';
 import type { Admin } from '../../../src/server/admin.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';

@@ -6,7 +6,7 @@
 
 import type { Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
-import { encodePosition } from '../../../src/kv/scan-cursor.js';
+import { encodePosition } from '../../../src/kv/handler/scan-cursor.js';
 import {
   buildCommand,
   type Operation,

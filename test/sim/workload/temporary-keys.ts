@@ -7,7 +7,7 @@
  */
 
 import { isGroupResult } from '../../../src/api/reply.js';
-import { keyIdName } from '../../../src/kv/participant/intent.js';
+import { keyIdName } from '../../../src/kv/entry/intent.js';
 import { UNKNOWN_OUTCOME } from '../../../src/redis/results.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';
 import type { Cluster } from '../cluster.js';

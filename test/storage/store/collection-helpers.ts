@@ -6,7 +6,7 @@ import { fromByteKey, toByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs } from '../../../src/common/time.js';
 import type { TreeWrite } from '../../../src/kv/entry/types.js';
 import type { TreeSource } from '../../../src/kv/handler/source.js';
-import { newTree, openTree, toTreeResult } from '../../../src/kv/tree-write.js';
+import { newTree, openTree, toTreeResult } from '../../../src/kv/handler/tree-write.js';
 import type { Revision } from '../../../src/shard/ids.js';
 import { logIndex, replicaId, revision, term } from '../../../src/shard/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';

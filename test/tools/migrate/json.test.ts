@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import type { RkvError } from '../../../src/common/errors.js';
-import { encodeLength } from '../../../src/kv/encodings/rdb-strings.js';
+import { encodeLength } from '../../../src/kv/types/rdb/rdb-strings.js';
 import { compareKey } from '../../../src/tools/migrate/compare-key.js';
 import { checkRecords, importRecords } from '../../../src/tools/migrate/import.js';
 import { readRdb } from '../../../src/tools/migrate/rdb-file.js';

@@ -1,6 +1,6 @@
 /** Encodings that Redis still reads but no longer writes. An integration test loads them in Redis 8.8. */
 import { crc64 } from '../../../src/common/checksum.js';
-import { encodeString } from '../../../src/kv/encodings/rdb-strings.js';
+import { encodeString } from '../../../src/kv/types/rdb/rdb-strings.js';
 
 interface Encoded {
   readonly rdbType: number;

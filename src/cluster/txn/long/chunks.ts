@@ -8,14 +8,9 @@
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';
 import { assert, must } from '../../../common/assert.js';
 import { NameMap, NameSet } from '../../../common/map-key.js';
-import type { Mutation } from '../../../kv/handler/source.js';
+import { encodeWrites, FULL_CHUNK_WEIGHT, type KeyId, toKeyId } from '../../../kv/entry/intent.js';
+import type { Mutation } from '../../../kv/entry/mutation.js';
 import type { NewChunk } from '../../../kv/operation.js';
-import {
-  encodeWrites,
-  FULL_CHUNK_WEIGHT,
-  type KeyId,
-  toKeyId,
-} from '../../../kv/participant/intent.js';
 import type { Revision } from '../../../shard/ids.js';
 import { countCells } from '../../../storage/tree/cells.js';
 import type { Page } from '../../../storage/tree/page.js';

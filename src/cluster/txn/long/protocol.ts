@@ -8,8 +8,8 @@
 import type { ErrorReply } from '../../../api/reply.js';
 import { ByteReader, ByteWriter } from '../../../common/byte-codec.js';
 import { readValue, writeValue } from '../../../kv/entry/value.js';
+import type { Execution } from '../../../kv/execution/execute.js';
 import type { Growth } from '../../../kv/growth.js';
-import type { Execution } from '../../../kv/handler/execute.js';
 import type { NewChunk } from '../../../kv/operation.js';
 import type { Fetch, Fetched, SourceSettings } from '../remote-source.js';
 

@@ -6,9 +6,9 @@
 
 import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
 import { parseSafeInteger } from '../../../common/decimal.js';
-import { optionToken } from '../../commands/args.js';
-import type { Args } from '../../commands/spec.js';
 import { CommandError } from '../../handler/errors.js';
+import { optionToken } from '../../spec/args.js';
+import type { Args } from '../../spec/spec.js';
 import { ArgCursor, excerpt, unsupported } from '../language/arg-cursor.js';
 import { type Dialect, queryTooLarge } from '../language/query-lexer.js';
 import { parseQuery } from '../language/query-parser.js';

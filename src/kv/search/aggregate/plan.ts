@@ -9,7 +9,7 @@
  */
 
 import type { ByteKey } from '../../../common/bytes.js';
-import type { Args } from '../../commands/spec.js';
+import type { Args } from '../../spec/spec.js';
 import type { NumericField, Search, TagField } from '../types.js';
 import type { Row, Value } from './values.js';
 

@@ -5,10 +5,10 @@
 
 import { type ByteKey, toByteKey } from '../../../common/bytes.js';
 import { parseSafeInteger } from '../../../common/decimal.js';
-import { optionToken } from '../../commands/args.js';
-import type { Args } from '../../commands/spec.js';
 import { parseDouble } from '../../encodings/strtod.js';
 import { CommandError } from '../../handler/errors.js';
+import { optionToken } from '../../spec/args.js';
+import type { Args } from '../../spec/spec.js';
 
 const EXCERPT_BYTES = 128;
 

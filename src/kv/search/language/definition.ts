@@ -6,8 +6,8 @@ import { type ByteKey, copyBytes } from '../../../common/bytes.js';
 import { xxh3Hash64 } from '../../../common/xxhash.js';
 import { encodeDefinition } from '../../../storage/store/index/definition.js';
 import type { IndexDefinition, IndexId } from '../../../storage/store/index/types.js';
-import type { Args } from '../../commands/spec.js';
 import { HASH, JSON_DOCUMENT } from '../../handler/txn.js';
+import type { Args } from '../../spec/spec.js';
 import type { Schema } from '../types.js';
 import { parseSchema } from './schema.js';
 

@@ -4,7 +4,7 @@
  */
 
 import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
-import type { Args } from '../../commands/spec.js';
+import type { Args } from '../../spec/spec.js';
 import { decodeEntry } from '../catalog-entry.js';
 import { ArgCursor } from './arg-cursor.js';
 

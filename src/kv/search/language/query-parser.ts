@@ -26,8 +26,7 @@
 
 import { MAX_NEIGHBORS } from '../../../api/search.js';
 import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
-import { METERS_PER_UNIT } from '../../commands/geo.js';
-import { MAX_LATITUDE, MAX_LONGITUDE } from '../../encodings/geohash.js';
+import { MAX_LATITUDE, MAX_LONGITUDE, METERS_PER_UNIT } from '../../encodings/geohash.js';
 import { parseDouble } from '../../encodings/strtod.js';
 import { CommandError } from '../../handler/errors.js';
 import type {

@@ -10,11 +10,11 @@
 
 import { MAX_CATALOG_BYTES } from '../../../api/search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
-import { optionToken } from '../../commands/args.js';
-import type { Args } from '../../commands/spec.js';
 import { CommandError } from '../../handler/errors.js';
 import { UNMETERED } from '../../json/node.js';
 import { parsePath, type Segment } from '../../json/path.js';
+import { optionToken } from '../../spec/args.js';
+import type { Args } from '../../spec/spec.js';
 import { Expression } from '../aggregate/expression/expression.js';
 import type { Field, IndexFilter, Schema, VectorField } from '../types.js';
 import { ArgCursor, excerpt, unsupported } from './arg-cursor.js';

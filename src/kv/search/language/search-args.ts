@@ -6,9 +6,9 @@
 
 import { MAX_SEARCH_RESULTS } from '../../../api/search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
-import { optionToken } from '../../commands/args.js';
-import type { Args } from '../../commands/spec.js';
 import { CommandError, wrongArity } from '../../handler/errors.js';
+import { optionToken } from '../../spec/args.js';
+import type { Args } from '../../spec/spec.js';
 import type { Field, Query, ReturnedField, Schema, Search, SortBy } from '../types.js';
 import { ArgCursor, excerpt, unsupported } from './arg-cursor.js';
 import { fieldNamed, loadedField } from './fields.js';

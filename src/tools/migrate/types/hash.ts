@@ -2,7 +2,7 @@ import { formatTimestamp } from '../../../api/kv-json.js';
 import { MAX_FIELD_AND_VALUE_BYTES, MAX_FIELD_EXPIRY_MS } from '../../../api/limits.js';
 import { toPairs } from '../../../api/reply.js';
 import { checkLength } from '../../../api/request.js';
-import type { RdbItems } from '../../../kv/encodings/rdb-object.js';
+import type { RdbItems } from '../../../kv/types/rdb/rdb-object.js';
 import { expiresWithin, isSameExpiry } from '../expiry-tolerance.js';
 import { type Operation, operation, toName, toValue } from '../operations.js';
 import {

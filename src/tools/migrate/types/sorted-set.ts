@@ -1,5 +1,5 @@
 import { bulk, toPairs } from '../../../api/reply.js';
-import type { RdbItems } from '../../../kv/encodings/rdb-object.js';
+import type { RdbItems } from '../../../kv/types/rdb/rdb-object.js';
 import { toName } from '../operations.js';
 import { type Element, fromJsonBytes, toChunks, toJsonBytes, toScore } from '../records.js';
 import type { SourceKey } from '../source-key.js';

@@ -4,7 +4,7 @@ import { bulk } from '../../../api/reply.js';
 import { fromByteKey, toByteKey } from '../../../common/bytes.js';
 import { INT64_MAX } from '../../../common/decimal.js';
 import { RkvError } from '../../../common/errors.js';
-import type { RdbStreamItem } from '../../../kv/encodings/rdb-stream.js';
+import type { RdbStreamItem } from '../../../kv/types/rdb/rdb-stream.js';
 import { MAX_NAME_BYTES, type PendingEntry } from '../../../kv/types/stream-group.js';
 import { formatId, parseId, tryParseId } from '../../../kv/types/stream-id.js';
 import { type Operation, operation, toName, toValue } from '../operations.js';

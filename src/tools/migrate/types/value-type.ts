@@ -1,6 +1,6 @@
 /** What import, export and verification need to know about a type of value. */
 
-import type { RdbItems, RdbValue } from '../../../kv/encodings/rdb-object.js';
+import type { RdbItems, RdbValue } from '../../../kv/types/rdb/rdb-object.js';
 import type { SourceClock } from '../expiry-tolerance.js';
 import type { Operation } from '../operations.js';
 import type { KeyRecord } from '../records.js';

@@ -9,9 +9,9 @@ import { taskRunner } from '../../../../src/cluster/txn/long/task-runner.js';
 import { ByteReader } from '../../../../src/common/byte-codec.js';
 import { runToEnd } from '../../../../src/common/steps.js';
 import { epochMs } from '../../../../src/common/time.js';
+import { keyIdName } from '../../../../src/kv/entry/intent.js';
 import { readResultInSteps } from '../../../../src/kv/entry/reply.js';
 import { NONE, STRING } from '../../../../src/kv/handler/txn.js';
-import { keyIdName } from '../../../../src/kv/participant/intent.js';
 import type { Revision } from '../../../../src/shard/ids.js';
 import { request } from './fake-long-commands.js';
 
