@@ -31,6 +31,7 @@ import type { Scenario } from './bench/scenario.js';
 import { COLD_SEARCH_SCENARIO } from './bench/search/cold.js';
 import { SEARCH_SCENARIO } from './bench/search/scenario.js';
 import { SEQUENTIAL_SCENARIO } from './bench/sequential/scenario.js';
+import { SIZE_NAMES } from './bench/sizes.js';
 import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
@@ -70,7 +71,7 @@ const SCENARIOS = [
   AGING_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references | --no-references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references | --no-references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--sizes small,medium,large,step] [--seed N] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'web' },
   all: { type: 'boolean' },
@@ -86,6 +87,8 @@ const flags = parseOptions(USAGE, {
   'memory-mib': { type: 'string' },
   seconds: { type: 'string' },
   cases: { type: 'string' },
+  sizes: { type: 'string' },
+  seed: { type: 'string', default: '1' },
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean' },
   // For scripts/release/checks.ts.
@@ -105,6 +108,11 @@ const runsReferences =
 const referencesOf = ({ references = [] }: Scenario) => (runsReferences ? references : []);
 const repeats = parseInteger(USAGE, 'repeats', flags.repeats, 1);
 const cases = new RegExp(flags.cases ?? '');
+const seed = parseInteger(USAGE, 'seed', flags.seed, 0);
+const SIZES = [...SIZE_NAMES, 'step'];
+const sizes = flags.sizes?.split(',') ?? (flags.quick ? ['small'] : SIZES);
+if (!sizes.every((size) => SIZES.includes(size)))
+  exitWithUsage(USAGE, `--sizes must be among ${SIZES.join(', ')}.`);
 const memoryMib = optionalInteger('memory-mib', 356);
 const seconds = optionalInteger('seconds');
 const nodeCount = optionalInteger('nodes');
@@ -159,6 +167,8 @@ async function runScenario(
             memoryMib,
             seconds,
             cases,
+            seed,
+            sizes,
             repeats,
             quick: flags.quick,
           }),
@@ -169,6 +179,7 @@ async function runScenario(
         const figures = Object.entries(sample.metrics).map(
           ([unit, n]) => `${formatNumber(n)} ${unit}`,
         );
+        if (sample.replyDigest !== undefined) figures.push(JSON.stringify(sample.replyDigest));
         console.error(
           `[${scenario.name} ${round}/${rounds}] ${system}: ${sample.workload} (${figures.join(', ')})`,
         );
@@ -217,9 +228,11 @@ await runMain(async (scope) => {
     }
     try {
       const results = await runScenario(scope, scenario, baseline);
-      console.log(scenario.report?.(results) ?? results.toMarkdown());
+      console.log(scenario.report?.(results, seed) ?? results.toMarkdown());
       if (results.disagreements.size > 0)
-        throw new Error(`The systems' replies differ in: ${[...results.disagreements].join('; ')}`);
+        throw new Error(
+          `A request failed, or the systems' replies differ, in: ${[...results.disagreements].join('; ')}`,
+        );
       completed += 1;
     } catch (error) {
       console.error(error);

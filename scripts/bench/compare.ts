@@ -6,8 +6,10 @@ export interface Sample {
   readonly workload: string;
   /** Keyed by metric name, including the unit. */
   readonly metrics: Readonly<Record<string, number>>;
-  /** Must be the same in all samples of the workload. */
+  /** Must be the same in all samples of the workload that have one. */
   readonly replyDigest?: string;
+  /** Fails the scenario, but only after its other workloads have run. */
+  readonly hasFailed?: boolean;
 }
 
 /** Advances the iterators round-robin, one at a time, until all are exhausted. */
@@ -32,6 +34,15 @@ export function median(values: readonly number[]): number {
   return (sorted[Math.floor(middle)]! + sorted[Math.ceil(middle)]!) / 2;
 }
 
+export const geometricMean = (values: readonly number[]): number =>
+  Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
+
+/** Rounds to two digits, or to an integer, for the tables of docs/benchmarks.md. */
+export function formatFigure(value: number): string {
+  if (!Number.isFinite(value)) return '-';
+  return value < 9.95 ? value.toPrecision(2) : Math.round(value).toLocaleString('en-US');
+}
+
 export function formatNumber(value: number): string {
   if (!Number.isFinite(value)) return '-';
   return value.toLocaleString('en-US', { maximumFractionDigits: value < 100 ? 2 : 0 });
@@ -40,7 +51,7 @@ export function formatNumber(value: number): string {
 /** Collects samples, and reports their medians and the ratio of the first system to each other. */
 export class Results {
   readonly systems: readonly string[];
-  /** The workloads whose samples had different replies. */
+  /** The workloads whose samples had different replies, or have failed. */
   readonly disagreements = new Set<string>();
   readonly #replyDigests = new Map<string, string | undefined>();
   readonly #rows = new Map<string, { workload: string; metric: string; bySystem: number[][] }>();
@@ -53,10 +64,10 @@ export class Results {
     return [...this.#replyDigests.keys()];
   }
 
-  add(system: string, { workload, metrics, replyDigest }: Sample): void {
-    if (replyDigest !== (this.#replyDigests.get(workload) ?? replyDigest))
-      this.disagreements.add(workload);
-    this.#replyDigests.set(workload, replyDigest);
+  add(system: string, { workload, metrics, replyDigest, hasFailed }: Sample): void {
+    const expected = this.#replyDigests.get(workload) ?? replyDigest;
+    if (hasFailed || (replyDigest ?? expected) !== expected) this.disagreements.add(workload);
+    this.#replyDigests.set(workload, expected);
     for (const [metric, value] of Object.entries(metrics)) {
       const key = `${workload}\n${metric}`;
       const row = this.#rows.get(key) ?? {

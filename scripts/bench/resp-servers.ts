@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { execa } from 'execa';
 import { TempCluster } from '../lib/cluster.js';
 import { freePort } from '../lib/free-port.js';
-import { waitFor, waitUntilIdle } from '../lib/process.js';
+import { isInstalled, waitFor, waitUntilIdle } from '../lib/process.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 
 export interface RespServer {
@@ -13,7 +13,7 @@ export interface RespServer {
   settle(): Promise<void>;
 }
 
-/** Three nodes, reached through node 1. `args` are for `rkv cluster up`. */
+/** Three nodes, reached through the leader of the first shard. `args` are for `rkv cluster up`. */
 export async function startRkv(
   { scope, root }: BenchContext,
   args: readonly string[] = [],
@@ -21,7 +21,11 @@ export async function startRkv(
   const cluster = await TempCluster.start(scope, { root, args });
   await cluster.waitForBalancedLeaders();
   const pids = await cluster.pids();
-  return { port: await cluster.redisPort(), pids, settle: () => waitUntilIdle(pids) };
+  return {
+    port: Number((await cluster.leader()).addresses.redis!.split(':')[1]),
+    pids,
+    settle: () => waitUntilIdle(pids),
+  };
 }
 
 async function startProcess(
@@ -37,15 +41,19 @@ async function startProcess(
   return { port, pids, settle: () => waitUntilIdle(pids) };
 }
 
+/** The name under which `.ci/run` installs the newest Redis, which has all of rkv's commands. */
+const NEWEST_REDIS = 'redis-server-8.8';
+
 /** One unreplicated Redis process. */
 export const startRedis = (
   context: BenchContext,
   args: readonly string[] = [],
 ): Promise<RespServer> =>
-  startProcess(context, 'redis-server', [
-    ...'--appendonly yes --appendfsync always --save '.split(' '),
-    ...args,
-  ]);
+  startProcess(
+    context,
+    isInstalled(NEWEST_REDIS) && args.length === 0 ? NEWEST_REDIS : 'redis-server',
+    [...'--appendonly yes --appendfsync always --save '.split(' '), ...args],
+  );
 
 /** One unreplicated Kvrocks process. */
 export const startKvrocks = (context: BenchContext): Promise<RespServer> =>

@@ -9,7 +9,7 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `archive`, `cold`, `soak`, `endurance`, `commands` and `search` scenarios. */
+  /** Overrides the number of keys in the `archive`, `cold`, `soak`, `endurance` and `search` scenarios. */
   readonly keys?: number | undefined;
   /** These three override the cluster size, container size and time per measurement in `cold` and `search`. */
   readonly nodeCount?: number | undefined;
@@ -18,6 +18,10 @@ export interface BenchContext {
   readonly seconds?: number | undefined;
   /** Selects workloads by name. docs/benchmark-method.md lists the scenarios that support this and `repeats`. */
   readonly cases: RegExp;
+  /** Decides the sizes and contents of the values in `commands` and `interfaces`. */
+  readonly seed: number;
+  /** The sizes that those scenarios run: `small`, `medium`, `large`, and `step` for the cost per element. */
+  readonly sizes: readonly string[];
   /** Measurements of each workload within a round, which share its servers, data and warm-up. */
   readonly repeats: number;
 }
@@ -56,7 +60,7 @@ export interface Scenario {
   /** The runs that give the figures in docs/benchmarks.md. Defaults to one run without flags. */
   readonly releaseParts?: readonly ReleasePart[];
   /** Replaces the standard Markdown table. */
-  readonly report?: (results: Results) => string;
+  readonly report?: (results: Results, seed: number) => string;
   /** The workloads that a chart shows. Defaults to all that have a rate. */
   readonly chartedWorkloads?: RegExp;
   /** Replaces the standard chart, which has a bar for each system. */

@@ -113,6 +113,12 @@ export class TempCluster {
     return (await this.runningNodes()).map(({ pid }) => pid);
   }
 
+  /** The node that leads the first shard. */
+  async leader() {
+    const [{ shards }, nodes] = await Promise.all([this.status(), this.runningNodes()]);
+    return nodes.find(({ id }) => id === shards[0]!.leader)!;
+  }
+
   /** The standard Redis port of node 1. */
   async redisPort(): Promise<number> {
     const [node] = await this.runningNodes();

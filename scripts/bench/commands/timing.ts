@@ -1,41 +1,90 @@
-import { once } from 'node:events';
 import type { Socket } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeCommand } from '../../../test/redis/support/encode-command.js';
+import { COLON, DOLLAR, LF, MINUS, STAR, ZERO } from '../../../test/redis/support/ascii.js';
 import { ReplyParser } from '../../../test/redis/support/reply-parser.js';
 import { type Plain, plain } from '../../../test/redis/support/resp-client.js';
-import type { CommandArgs } from '../resp-client.js';
 
-const QUIET_MS = 5;
 const TIMEOUT_MS = 60_000;
 
-/**
- * Sends a pipeline, and measures the time until the last byte of its replies. They are parsed only
- * while the socket is quiet: parsing takes longer than Redis does, and would hide the difference.
- */
-export async function timePipeline(
-  socket: Socket,
-  commands: readonly CommandArgs[],
-): Promise<{ ms: number; replies: Plain[] }> {
-  const request = Buffer.concat(commands.map(encodeCommand));
-  const parser = new ReplyParser();
-  const chunks: Buffer[] = [];
-  const replies: Plain[] = [];
-  let receivedAt = 0;
-  const onData = (chunk: Buffer): void => {
-    receivedAt = performance.now();
-    chunks.push(chunk);
-  };
-  socket.on('data', onData);
-  const sentAt = performance.now();
-  socket.write(request);
-  while (replies.length < commands.length) {
-    await once(socket, 'data', { signal: AbortSignal.timeout(TIMEOUT_MS) });
-    while (performance.now() - receivedAt < QUIET_MS) await sleep(QUIET_MS);
-    parser.push(Buffer.concat(chunks.splice(0)));
-    for (let value = parser.next(); value !== undefined; value = parser.next())
-      replies.push(plain(value));
+/** Finds the end of RESP2 replies without parsing them, which would take longer than Redis does. */
+export class ReplyCounter {
+  hasError = false;
+  /** The values that have not begun, including the items of open arrays. */
+  #missing: number;
+  /** What remains of the current bulk string. */
+  #skip = 0;
+  /** The first byte of the current line, or 0 between lines. */
+  #type = 0;
+  /** The number on the current line, or -1 if it is negative. */
+  #length = 0;
+
+  constructor(replies: number) {
+    this.#missing = replies;
   }
-  socket.off('data', onData);
-  return { ms: receivedAt - sentAt, replies };
+
+  /** Returns whether all replies are complete. */
+  push(chunk: Uint8Array): boolean {
+    let offset = this.#skip;
+    while (offset < chunk.length) {
+      const byte = chunk[offset++]!;
+      if (this.#type === 0) {
+        this.#type = byte;
+        this.#length = 0;
+      } else if (byte === LF) offset += this.#endLine();
+      else if (byte === MINUS || this.#length < 0) this.#length = -1;
+      else if (byte >= ZERO && byte < COLON) this.#length = 10 * this.#length + byte - ZERO;
+    }
+    this.#skip = offset - chunk.length;
+    return this.#missing === 0 && this.#skip === 0;
+  }
+
+  /** Returns the number of bytes that belong to the value after its first line. */
+  #endLine(): number {
+    const type = this.#type;
+    this.#type = 0;
+    this.#missing += type === STAR ? Math.max(0, this.#length) - 1 : -1;
+    this.hasError ||= type === MINUS;
+    return type === DOLLAR && this.#length >= 0 ? this.#length + 2 : 0;
+  }
+}
+
+export interface TimedReplies {
+  readonly ms: number;
+  readonly hasError: boolean;
+  /** Parses the replies. */
+  replies(): Plain[];
+}
+
+const encode = (args: readonly string[]): string =>
+  `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`;
+
+function parse(chunks: readonly Buffer[]): Plain[] {
+  const parser = new ReplyParser();
+  const replies: Plain[] = [];
+  parser.push(Buffer.concat(chunks));
+  for (let value = parser.next(); value !== undefined; value = parser.next())
+    replies.push(plain(value));
+  return replies;
+}
+
+/** Sends a pipeline of Latin-1 arguments, and measures the time until the last byte of its replies. */
+export function timePipeline(
+  socket: Socket,
+  commands: readonly (readonly string[])[],
+): Promise<TimedReplies> {
+  const request = Buffer.from(commands.map(encode).join(''), 'latin1');
+  const counter = new ReplyCounter(commands.length);
+  const chunks: Buffer[] = [];
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`${commands[0]![0]} timed out`)), TIMEOUT_MS);
+    const sentAt = performance.now();
+    socket.on('data', function onData(chunk: Buffer) {
+      chunks.push(chunk);
+      if (!counter.push(chunk)) return;
+      const ms = performance.now() - sentAt;
+      resolve({ ms, hasError: counter.hasError, replies: () => parse(chunks) });
+      socket.off('data', onData);
+      clearTimeout(timer);
+    });
+    socket.write(request);
+  });
 }

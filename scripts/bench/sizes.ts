@@ -1,0 +1,13 @@
+/** The three sizes of the `commands` and `interfaces` scenarios. */
+import { createPrng } from '../../src/common/prng.js';
+
+export const SIZE_NAMES = ['small', 'medium', 'large'] as const;
+export type SizeName = (typeof SIZE_NAMES)[number];
+
+/** Numbers of elements, with ten times between them. The large one is 20,000 to 23,900. */
+export function sizesOf(seed: number): Record<SizeName, number> {
+  const small = 200 + createPrng(seed).below(40);
+  return { small, medium: 10 * small, large: 100 * small };
+}
+
+export const sizedName = (name: string, size: string): string => `${name} (${size})`;
