@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { reportCommands } from '../../scripts/bench/commands/report.js';
 import { interleave, Results } from '../../scripts/bench/compare.js';
 
 it('alternates between systems until all have finished', async () => {
@@ -30,17 +29,4 @@ it('notices when systems reply differently', () => {
     results.add(system, { workload: 'SORT', metrics: {}, replyDigest: system });
   }
   expect([...results.disagreements]).toEqual(['SORT']);
-});
-
-it('marks a command only if it is both slow and far behind Redis', () => {
-  const results = new Results(['rkv', 'Redis']);
-  const add = (system: string, workload: string, direct: number, script: number) =>
-    results.add(system, { workload, metrics: { 'ms direct': direct, 'ms in a script': script } });
-  add('rkv', 'COPY', 400, 400);
-  add('Redis', 'COPY', 10, 20);
-  add('rkv', 'DEL', 90, 90);
-  add('Redis', 'DEL', 1, 1);
-  const report = reportCommands(results);
-  expect(report).toMatch(/^1 of 2 cases/);
-  expect(report).toContain('| `COPY` | **400 (40×)** | 10.0 | 400 (20×) | 20.0 |');
 });

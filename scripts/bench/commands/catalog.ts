@@ -1,6 +1,7 @@
 /** All cases and sizes of the `commands` scenario. A test compares the cases with the command table. */
-import { type CommandSpec, isWrite } from '../../../src/kv/commands/spec.js';
+
 import { findSpec } from '../../../src/kv/commands/table.js';
+import { type CommandSpec, isWrite } from '../../../src/kv/spec/spec.js';
 import type { Cases } from './case.js';
 import { COLLECTION_CASES } from './cases/collections.js';
 import { KEYSPACE_CASES } from './cases/keys.js';
