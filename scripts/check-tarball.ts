@@ -5,10 +5,13 @@
  *
  * `--no-compiler-from install` hides the compilers after packing, as on a user's machine.
  * `--no-compiler-from build` hides them from the start, so the package must use the stock LevelDB.
+ *
+ * `--git` installs the committed tree from a git URL into a project instead, so npm builds the package.
  */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join, posix, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import { TempCluster } from './lib/cluster.js';
 import { exitWithUsage, parseOptions } from './lib/options.js';
@@ -16,14 +19,18 @@ import { ROOT } from './lib/paths.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { checkConsumers } from './release/consumers.js';
 
-const USAGE = 'npm run check tarball -- [--package FILE] [--no-compiler-from build|install]';
+const USAGE =
+  'npm run check tarball -- [--package FILE | --git] [--no-compiler-from build|install]';
 const flags = parseOptions(USAGE, {
   package: { type: 'string' },
+  git: { type: 'boolean' },
   'no-compiler-from': { type: 'string' },
 });
 const noCompilerFrom = flags['no-compiler-from'];
 if (![undefined, 'build', 'install'].includes(noCompilerFrom))
   exitWithUsage(USAGE, `--no-compiler-from must be 'build' or 'install', not '${noCompilerFrom}'.`);
+if (flags.git && (flags.package !== undefined || noCompilerFrom === 'install'))
+  exitWithUsage(USAGE, '--git builds and installs in one step, without a tarball.');
 /** Also matches names such as x86_64-linux-gnu-g++-12. */
 const BUILD_TOOL = /(^|-)(cc|gcc|clang|(c|g|clang)\+\+|make)(-[\d.]+)?$/;
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
@@ -62,11 +69,12 @@ async function pack(scope: Scope): Promise<string> {
   return join(dir, readdirSync(dir)[0]!);
 }
 
-async function install(tarball: string, prefix: string): Promise<void> {
-  const run = execa({ cwd: prefix, all: true });
-  const { all } = await run`npm install --global --prefix ${prefix} --loglevel warn ${tarball}`;
+/** Runs `npm install` with `args` in `cwd`, and then the command that it has put at `bin`. */
+async function install(cwd: string, args: string[], bin: string): Promise<void> {
+  const run = execa({ cwd, all: true });
+  const { all } = await run`npm install --loglevel warn ${args}`;
   assert.doesNotMatch(all, /npm warn/i);
-  const { stdout } = await run`${join(prefix, 'bin/rkv')} --version`;
+  const { stdout } = await run`${join(cwd, bin)} --version`;
   assert(stdout.includes(manifest.version), `Expected ${manifest.version}, got ${stdout}`);
   console.log(`Installed without warnings: ${stdout}`);
 }
@@ -117,16 +125,34 @@ async function useCluster(scope: Scope, root: string): Promise<void> {
   console.log('Restored a backup into another cluster');
 }
 
-await runMain(async (scope) => {
-  const prefix = scope.tempDir('install');
-  if (noCompilerFrom === 'build') hideCompilers(scope);
-  const tarball = flags.package === undefined ? await pack(scope) : resolve(flags.package);
-  if (noCompilerFrom === 'install') hideCompilers(scope);
-  await install(tarball, prefix);
-  await loadExports(join(prefix, 'lib'));
-  const root = join(prefix, 'lib/node_modules', manifest.name);
+/** Uses the package that is installed in the `node_modules` of `parent`. */
+async function usePackage(scope: Scope, parent: string): Promise<void> {
+  await loadExports(parent);
+  const root = join(parent, 'node_modules', manifest.name);
   await expectLevelDb(root, noCompilerFrom === 'build' ? 'stock' : 'patched');
   await scope.nested((clusters) => useCluster(clusters, root), 'tarball');
+}
+
+async function checkTarball(scope: Scope): Promise<void> {
+  const prefix = scope.tempDir('install');
+  const tarball = flags.package === undefined ? await pack(scope) : resolve(flags.package);
+  if (noCompilerFrom === 'install') hideCompilers(scope);
+  await install(prefix, ['--global', '--prefix', prefix, tarball], 'bin/rkv');
+  await usePackage(scope, join(prefix, 'lib'));
   if (noCompilerFrom !== 'build') await checkConsumers(scope, tarball, manifest.version);
+}
+
+async function checkGitUrl(scope: Scope): Promise<void> {
+  const clone = scope.tempDir('clone');
+  await execa`git clone --quiet --bare --depth 1 ${pathToFileURL(ROOT).href} ${clone}`;
+  const project = scope.tempDir('project');
+  writeFileSync(join(project, 'package.json'), '{ "private": true }');
+  await install(project, [`git+${pathToFileURL(clone).href}`], 'node_modules/.bin/rkv');
+  await usePackage(scope, project);
+}
+
+await runMain(async (scope) => {
+  if (noCompilerFrom === 'build') hideCompilers(scope);
+  await (flags.git ? checkGitUrl(scope) : checkTarball(scope));
   return 0;
 });

@@ -34,6 +34,11 @@ const tarballs = (): Check[] => [
     name: `tarball/${step}-without-compiler`,
     command: `npm run check tarball -- --no-compiler-from ${step}`,
   })),
+  { name: 'tarball/git-with-compiler', command: 'npm run check tarball -- --git' },
+  {
+    name: 'tarball/git-without-compiler',
+    command: 'npm run check tarball -- --git --no-compiler-from build',
+  },
 ];
 
 /** One check for each file of the long tier, which includes the upgrades and the deployments. */
