@@ -4,7 +4,6 @@ import { OPTION_NAMES } from '../../src/config/specs.js';
 import { ROOT } from '../lib/paths.js';
 import { renderImportBans } from '../lint/module-order.js';
 import { cliReference } from './cli.js';
-import { dataCommandReference } from './data-commands.js';
 import { errorReference } from './errors.js';
 import { metricReference } from './metrics.js';
 import { redisCommandReference } from './redis-commands.js';
@@ -28,7 +27,6 @@ export const GENERATED_FILES: Record<string, () => string | Promise<string>> = {
     `# Copied from ${ALERTS} by \`npm run gen docs\`. Do not edit.\n${readFileSync(join(ROOT, ALERTS), 'utf8')}`,
   'docs/reference/cli.md': async () => page('CLI reference', await cliReference()),
   'docs/reference/errors.md': () => page('Error codes', errorReference()),
-  'docs/reference/data-commands.md': () => page('Data commands', dataCommandReference()),
   'docs/reference/metrics.md': () => page('Metrics', metricReference()),
   'docs/reference/redis-commands.md': () => page('Redis commands', redisCommandReference()),
 };

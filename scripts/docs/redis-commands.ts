@@ -1,8 +1,9 @@
-import type { CommandGroup } from '../../src/kv/spec/spec.js';
+import { COMMAND_TABLE } from '../../src/kv/commands/table.js';
+import { type CommandGroup, isWrite } from '../../src/kv/spec/spec.js';
 import { UNSUPPORTED_COMMANDS, UNSUPPORTED_MODULES } from '../../src/kv/spec/unsupported.js';
 import { RESP_SPECS, SENTINEL_PORT_SPECS } from '../../src/redis/commands/table.js';
 import type { RespSpec } from '../../src/redis/registry.js';
-import { markdownTable } from '../lib/markdown.js';
+import { inlineCode, markdownTable } from '../lib/markdown.js';
 import { DIFFERENCES } from '../redis/differences.js';
 
 const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
@@ -46,12 +47,27 @@ function describeDifferences(spec: RespSpec): string {
   return [...notes].join(' ').trim();
 }
 
+const COLUMNS = ['Command', 'In Redis since', 'Data', 'Complexity', 'Description', 'Differences'];
+const DATA_ACCESS = new Map(
+  COMMAND_TABLE.map((spec) => [spec.name, isWrite(spec) ? 'write' : 'read']),
+);
+
 function commandRow(spec: RespSpec): string[] {
   const name = displayName(spec.name);
   if (spec.kind === 'local' && spec.alwaysFails)
-    return [name, spec.since, 'Unsupported', spec.differs ?? spec.summary];
-  const differences = describeDifferences(spec);
-  return [name, spec.since, differences === '' ? 'Supported' : 'Different', differences];
+    return [name, spec.since, '', '', 'Unsupported.', spec.differs ?? spec.summary];
+  const access = DATA_ACCESS.get(spec.name) ?? '';
+  const complexity = spec.complexity.replaceAll('*', '×');
+  return [name, spec.since, access, complexity, spec.summary, describeDifferences(spec)];
+}
+
+function extensionTable(): string {
+  const rows = COMMAND_TABLE.filter(({ group }) => group === 'rkv').map((spec) => [
+    displayName(spec.name),
+    inlineCode(spec.usage ?? ''),
+    spec.summary,
+  ]);
+  return markdownTable(['Command', 'Arguments', 'Description'], rows);
 }
 
 /** Returns the Markdown blocks of docs/reference/redis-commands.md. */
@@ -62,7 +78,7 @@ export function redisCommandReference(): string[] {
   const sections = Object.entries(GROUP_TITLES).flatMap(([group, title]) => {
     const rows = specs.filter((spec) => spec.group === group).map(commandRow);
     if (rows.length === 0) return [];
-    return [`## ${title}`, markdownTable(['Command', 'In Redis since', 'Status', 'Notes'], rows)];
+    return [`## ${title}`, markdownTable(COLUMNS, rows)];
   });
   const unsupported = UNSUPPORTED_COMMANDS.flatMap(({ commands, reason }) => {
     const names = commands.filter((name) => !supported.has(name)).map(displayName);
@@ -76,8 +92,12 @@ export function redisCommandReference(): string[] {
     unsupported.push([`\`${displayName(prefix)}*\``, `rkv has no ${feature}.`]);
   return [
     'Every command of Redis 8.8 and Valkey 9. [Redis guarantees and differences](redis-guarantees.md) has the ' +
-      'rules and limits that apply to all of them. There is no eviction.',
+      'rules and limits that apply to all of them.',
+    'A command with an entry under Data is a **data command**, as are the extensions. Those also run in `rkv exec`, ' +
+      '`client.call()` and the gRPC `Session` stream. The others need a Redis client.',
     ...sections,
+    '## rkv extensions',
+    extensionTable(),
     '## Unsupported commands',
     markdownTable(['Commands', 'Reason'], unsupported),
   ];
