@@ -1,5 +1,5 @@
 /**
- * The tested clients of docs/reference/redis-guarantees.md: with TLS, as a user without admin
+ * The tested clients of docs/guide/redis.md: with TLS, as a user without admin
  * rights, and through the loss of the master.
  *
  * A driver takes a mode and ports as arguments, keeps one client, and answers each input line with

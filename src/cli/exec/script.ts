@@ -44,7 +44,7 @@ const isBatchable = (spec: CommandSpec): boolean =>
   !spec.hasUndeclaredKeys &&
   !spec.flags.includes('blocking');
 
-/** Whether the fault is the command's own, and not that of the cluster. See the exit codes in docs/api.md. */
+/** Whether the fault is the command's own, and not that of the cluster. See docs/api.md#any-data-command. */
 const isOwnFault = ({ exitCode }: RkvError): boolean => [1, 2, 4, 7].includes(exitCode);
 
 /** After such a failure, later commands would run in the wrong database, or outside their transaction. */
