@@ -54,7 +54,7 @@ function follow({ name }: LocalCluster, flags: string[] = [], env = {}) {
   };
 }
 
-it('brings back 1,000 orders after FLUSHALL by the runbook, with only the backup right', async () => {
+it('brings back 1,000 orders after FLUSHALL by the guide, with only the backup right', async () => {
   const cluster = await sandbox.up(['-n', '1', '--shards', '4']);
   const password = 'the-password';
   const env = { RKV_CLUSTER: cluster.name, RKV_USER: 'admin', RKV_PASSWORD: password };
@@ -80,9 +80,9 @@ it('brings back 1,000 orders after FLUSHALL by the runbook, with only the backup
   await redis.set('later', 1);
   await waitFor('the flush to be archived', async () => (await list()).flushes.length === 1);
 
-  const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
-  const steps = runbook
-    .split('## RkvKeyCountDropped')[1]!
+  const guide = readFileSync(join(PROJECT, 'docs/guide/backup.md'), 'utf8');
+  const steps = guide
+    .split('## Undoing a mistake')[1]!
     .match(/(?<=^ +rkv )backup .*?(?= 2>>|$)/gm)!;
   let point = '';
   for (const step of steps.slice(0, 4)) {

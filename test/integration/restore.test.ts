@@ -280,14 +280,14 @@ it('keeps a renamed library, and says how to replace it', async () => {
   await expectData('new');
 });
 
-it('undoes a FLUSHALL by the runbook, although a client has written since', async () => {
+it('undoes a FLUSHALL by the guide, although a client has written since', async () => {
   await redis.set('user:1', 'new');
   expect(await backup(...full())).toMatchObject({
     code: 7,
     stderr: expect.stringContaining('rkv backup restore-keys SOURCE --existing keep'),
   });
-  const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
-  const [dryRun, keep, replace] = runbook
+  const guide = readFileSync(join(PROJECT, 'docs/guide/backup.md'), 'utf8');
+  const [dryRun, keep, replace] = guide
     .match(/rkv backup restore-keys FILE.*?(?= 2>>|$)/gm)!
     .map(suggested);
   expect(await backup(...dryRun!)).toMatchObject({

@@ -1,7 +1,7 @@
 /**
  * The records that export and import exchange. Each holds a key, or one part of a large value.
  *
- * @see docs/guide/migration.md
+ * @see docs/guide/import-export.md#ndjson-format
  */
 
 import { isUtf8 } from 'node:buffer';

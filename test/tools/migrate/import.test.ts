@@ -54,7 +54,10 @@ const inParts = (type: string, ...elements: unknown[]) =>
 const LIST = inParts('list', 'a', 'b', 'c');
 
 it('accepts the example in the guide', async () => {
-  const guide = readFileSync(new URL('../../../docs/guide/migration.md', import.meta.url), 'utf8');
+  const guide = readFileSync(
+    new URL('../../../docs/guide/import-export.md', import.meta.url),
+    'utf8',
+  );
   expect(await run([/```json\n(.*?)```/s.exec(guide)![1]!])).toMatchObject({ keys: 5 });
   expect(keyspace.run('json.get', 'cart:1')).toBe('{"total":12.0}');
   expect(keyspace.run('hget', 'user:1', 'icon')).toBe('\x89P');

@@ -7,7 +7,7 @@
  * - 3: JSON text (RedisJSON 2, Redis 8 and Valkey). Later servers read it too, so rkv writes it.
  * - 4: CBOR, with typed arrays for numbers.
  *
- * @see docs/guide/migration.md#json-documents
+ * @see docs/guide/import-export.md#rdb-files
  */
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';
 import { ByteWriter } from '../../../common/byte-codec.js';

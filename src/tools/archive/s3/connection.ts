@@ -74,7 +74,7 @@ function translate(action: string, cause: SdkError): RkvError {
   if (THROTTLING.test(name)) return error('OVERLOADED');
   if (status === 507 || /Quota/.test(name)) return error('FULL');
   if (status === 401 || status === 403)
-    return error('NOT_ALLOWED', 'docs/deployment.md#s3 lists the permissions that are needed');
+    return error('NOT_ALLOWED', 'docs/guide/backup.md#s3 lists the permissions that are needed');
   if (status === 412) return error('CONFLICT', undefined, 'it was replaced in the meantime');
   if (status === 501)
     return error('USAGE', 'the server must support If-None-Match, and any encryption you ask for');
