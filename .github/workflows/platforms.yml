@@ -1,4 +1,4 @@
-# The systems of docs/guide/platforms.md. The release takes its LevelDB binaries from here.
+# The systems of docs/guide/install.md#platforms. The release takes its LevelDB binaries from here.
 # Systems on which rkv has never run natively have `continue-on-error`, so their failures are
 # reported but block no release. Remove it for a system once its job passes.
 name: Platforms

@@ -176,7 +176,7 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     expect(store.tables!.indexBytes()).toBeLessThanOrEqual(tableIndexBytes);
   });
 
-  // docs/reference/deployment.md sizes memory by these figures.
+  // docs/guide/memory.md sizes memory by these figures.
   it.each([
     { valueBytes: 10_000, mibPerGib: 8 },
     { valueBytes: 1000, mibPerGib: 9 },

@@ -1,6 +1,6 @@
 /**
  * What each binary does with 4 KiB of zeros in a table that was never compressed. These tests keep
- * the table in docs/reference/deployment.md true, including its warnings about the stock binary.
+ * the table in docs/guide/install.md true, including its warnings about the stock binary.
  */
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

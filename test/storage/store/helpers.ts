@@ -110,7 +110,7 @@ export function testClock(): Clock {
   };
 }
 
-/** Disk space that a test sets by hand. */
+/** Disk space that a test controls. */
 export class TestDisk implements DiskSpace {
   level: DiskSpaceLevel = 'ok';
   spareBytes = 2 ** 30;
