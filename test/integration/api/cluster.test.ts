@@ -59,13 +59,13 @@ function apisOf(node: number): Record<string, Api> {
   };
 }
 
-it('maintains a node by the runbook, and unpins its leader', async () => {
+it('maintains a node by the guide, and unpins its leader', async () => {
   const cli = (line: string) =>
     sandbox.json([...line.split(/ +/), `--endpoints=${address(1, 'grpc')}`]);
   const shard = async () => (await http(1, 'GET /v1/shards')).json.shards[0];
-  const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
-  const [cordon, health, uncordon] = runbook
-    .split('### Planned maintenance')[1]!
+  const guide = readFileSync(join(PROJECT, 'docs/guide/recovery.md'), 'utf8');
+  const [cordon, health, uncordon] = guide
+    .split('## Planned maintenance')[1]!
     .match(/(?<=^rkv )[\w -]+\w/gm)!;
   await cli('shard transfer 1 --to 2');
   expect(await cli(`${cordon} --timeout 30s`)).toEqual({ node: 2, cordoned: true });
