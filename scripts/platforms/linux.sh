@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs a command in a copy of this checkout whose Node.js and patched LevelDB are for another kind
-# of Linux. docs/guide/platforms.md says what it needs and what it proves.
+# of Linux. CONTRIBUTING.md#other-platforms says what it needs and what it proves.
 set -euo pipefail
 
 if [[ $# -lt 3 || ! $1 =~ ^(arm64-glibc|x64-musl)$ ]]; then
