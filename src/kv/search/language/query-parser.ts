@@ -292,7 +292,8 @@ class QueryParser {
     if (this.#peek().kind === 'wildcard') return queries.pattern(this.#wildcard());
     const token = this.#peek();
     const text = this.#escapedText();
-    if (text === '' && this.#isInsideModifier) checkIndexesEmpty(fields);
+    // An empty parameter, as from a search box, is no error. Without INDEXEMPTY it matches nothing.
+    if (token.text === '' && this.#isInsideModifier) checkIndexesEmpty(fields);
     if (token.kind !== 'quoted' || token.affix !== null || text === '')
       return queries.words(text, { kind: token.affix ?? 'exact' }, token.kind !== 'word');
     if (this.#isDialect1) this.#checkPhrase(token);

@@ -78,3 +78,7 @@ it('pages by a 64-bit ID without skipping a document', async () => {
     RUNS,
   );
 });
+
+it.each(['', ' ', '!!'])('finds nothing for the parameter %j', async (text) => {
+  expect(await find([{ s: 'word' }, { s: '' }], '@s:$p', text)).toEqual([]);
+});
