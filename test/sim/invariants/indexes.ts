@@ -82,7 +82,7 @@ export class Indexes implements Invariant {
   }
 
   get #catalog(): IndexDefinition[] {
-    return this.#history.catalogs()[0]!;
+    return this.#history.definitions();
   }
 
   get #isDamaged(): boolean {

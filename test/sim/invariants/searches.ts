@@ -23,13 +23,15 @@ import type { Plain } from '../../redis/support/resp-client.js';
 import type { Cluster } from '../cluster.js';
 import type { Applied } from '../node/observer.js';
 import type { Aggregation } from '../search/aggregations.js';
-import { type Instant, KeyHistories } from '../search/history.js';
+import { definitionsOf, type Instant, KeyHistories } from '../search/history.js';
 import {
+  ADDED,
   type Answer,
   contentOf,
   type Document,
   documentOf,
   expiriesOf,
+  HAS_ADDED,
   type Index,
   indexOf,
   isMatch,
@@ -66,6 +68,9 @@ export const isTransient = (reply: Plain | undefined): boolean =>
 
 export const isError = (reply: Plain | undefined): reply is string =>
   typeof reply === 'string' && reply.startsWith('-');
+
+const missingIndexProblem = (reply: Plain): string | null =>
+  isError(reply) && NO_INDEX.test(reply) ? null : `the index does not exist, but it is ${reply}`;
 
 /** Parses the RESP2 reply of FT.SEARCH. */
 export function answerOf(index: Index, { hasContent }: Search, reply: Plain): Answer {
@@ -208,11 +213,17 @@ export class Searches implements Invariant {
       coverage.hit(isError(reply) ? 'query: no such index' : 'query: answered');
       this.checks++;
       const end = this.#now();
-      const problems = this.history.catalogs(start.position, end.position).map((catalog) => {
-        const definition = catalog.find((each) => each.name === name);
-        if (isError(reply)) return definition === undefined && NO_INDEX.test(reply) ? null : reply;
-        if (definition === undefined) return 'the index does not exist';
+      const problems = this.history.entries(name, start.position, end.position).map((entry) => {
+        if (entry === undefined) return missingIndexProblem(reply);
+        const { definition, serving } = entry;
+        if (search?.filter === HAS_ADDED && !definition.args.map(toText).includes(ADDED))
+          return isError(reply) && /unknown field/i.test(reply) ? null : 'the field does not exist';
+        if (isError(reply)) return reply;
+        if (serving !== null) coverage.hit('query: during FT.ALTER');
+        if (search?.filter === HAS_ADDED) coverage.hit('query: an added field');
+        if (definition.name !== name) coverage.hit('query: through an alias');
         const index = indexOf(definition.args);
+        if (index.isFiltered) coverage.hit('query: an index with FILTER');
         return search === null
           ? this.#infoReplyProblem(index, reply, start, end)
           : this.#replyProblem(index, search, answerOf(index, search, reply), start, end);
@@ -234,17 +245,17 @@ export class Searches implements Invariant {
       this.#running.delete(running);
       if (reply === undefined || isTransient(reply)) return;
       const { history } = this;
-      const catalogs = history.catalogs(position, history.position);
+      const entries = history.entries(name, position, history.position);
       const query = `${aggregation.command} ${name} ${JSON.stringify(argumentsText(aggregation.args))}`;
       const where = `the reply at ${this.#cluster().timeline.now} ms to ${query}`;
       this.#deferred.push(() => {
         this.checks++;
-        const problems = catalogs.map((catalog) => {
-          const definition = catalog.find((each) => each.name === name);
-          if (isError(reply))
-            return definition === undefined && NO_INDEX.test(reply) ? null : reply;
-          if (definition === undefined) return 'the index does not exist';
-          return aggregationProblem(history, definition, aggregation, reply, running.parts, start);
+        const problems = entries.flatMap((entry) => {
+          if (entry === undefined) return missingIndexProblem(reply);
+          if (isError(reply)) return reply;
+          return definitionsOf(entry).map((definition) =>
+            aggregationProblem(history, definition, aggregation, reply, running.parts, start),
+          );
         });
         assertInvariant(
           this.name,
@@ -258,7 +269,7 @@ export class Searches implements Invariant {
   /** Call when a client sends FT.DROPINDEX with DD. Call the result if it succeeds. */
   beginDeletion(name: string): () => void {
     const { history } = this;
-    const definition = history.catalogs()[0]!.find((each) => each.name === name);
+    const definition = history.entries(name)[0]?.definition;
     const start = history.position;
     return () => {
       if (definition === undefined) return;

@@ -65,7 +65,7 @@ async function open(config: ScenarioOptions & { readonly isDamaged?: true } = {}
   // A repair is otherwise a violation.
   if (!config.isDamaged) indexes.start();
 
-  const catalog = () => searches.history.catalogs()[0]!;
+  const catalog = () => searches.history.definitions();
   const awaitReady = () =>
     scenario.until(
       'the index is ready',

@@ -8,7 +8,7 @@
 import type { ByteKey } from '../../../src/common/bytes.js';
 import type { WriteBatch } from '../../../src/kv/entry/types.js';
 import { CATALOG_KEY, isCatalog } from '../../../src/kv/search/catalog.js';
-import { decodeEntry } from '../../../src/kv/search/catalog-entry.js';
+import { type CatalogEntry, decodeEntry } from '../../../src/kv/search/catalog-entry.js';
 import type { BackupKey } from '../../../src/rpc/codec/backup-chunk.js';
 import { type BucketRange, contains, type Descriptor } from '../../../src/shard/descriptor.js';
 import { type GroupId, META_GROUP, type NodeId } from '../../../src/shard/ids.js';
@@ -150,11 +150,23 @@ export class KeyHistories implements Watcher {
     return [first, ...later.map(({ value }) => value)];
   }
 
-  /** The versions of the catalog from one position to another. By default, only the current one. */
-  catalogs(from = this.position, to = from): IndexDefinition[][] {
-    const values = this.values(CATALOG_KEY.key, from, to);
-    return values.map((value) =>
-      (value?.elements ?? []).map((element) => decodeEntry(element.value).definition),
+  /** The definitions that the replicas must maintain now. */
+  definitions(): IndexDefinition[] {
+    return this.#catalogs()[0]!.flatMap(definitionsOf);
+  }
+
+  /** What a name or an alias has stood for, from one position to another. By default, only now. */
+  entries(name: string, from?: number, to?: number): (CatalogEntry | undefined)[] {
+    return this.#catalogs(from, to).map((catalog) =>
+      catalog.find(({ definition, aliases }) => [definition.name, ...aliases].includes(name)),
     );
   }
+
+  #catalogs(from = this.position, to = from): CatalogEntry[][] {
+    const values = this.values(CATALOG_KEY.key, from, to);
+    return values.map((value) => (value?.elements ?? []).map((each) => decodeEntry(each.value)));
+  }
 }
+
+export const definitionsOf = ({ definition, serving }: CatalogEntry): IndexDefinition[] =>
+  serving === null ? [definition] : [definition, serving];

@@ -25,11 +25,19 @@ const DEGREE_KM = 111;
 /** More than the number of keys. */
 const ALL = 1000;
 
-/** All indexes have the same fields, and differ only in the keys that they cover. */
+/** All indexes start with the same fields, and differ in the keys that they cover. */
 export interface Index {
   readonly on: 'HASH' | 'JSON';
   readonly prefixes: readonly string[];
+  /** Whether it has `FILTER`, and so leaves out the documents with a small `n`. */
+  readonly isFiltered?: boolean;
 }
+
+const MIN_FILTERED_N = 3;
+/** A hash that this excludes becomes a document when its `n` expires. */
+const FILTER = `!exists(@n) || @n >= ${MIN_FILTERED_N}`;
+/** The attribute under which FT.ALTER adds the field `serial`. */
+export const ADDED = 'added';
 
 const FIELDS = {
   tags: 'TAG',
@@ -41,20 +49,31 @@ const FIELDS = {
   vector: 'VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2',
 };
 
-export function createCommand(name: string, { on, prefixes }: Index): string[] {
+export function createCommand(name: string, { on, prefixes, isFiltered }: Index): string[] {
   const fields = Object.entries(FIELDS).flatMap(([field, type]) => [
     ...(on === 'JSON' ? [field === 'tags' ? '$.tags[*]' : `$.${field}`, 'AS'] : []),
     field,
     ...type.split(' '),
   ]);
   const covered = ['ON', on, 'PREFIX', `${prefixes.length}`, ...prefixes];
-  return ['FT.CREATE', name, ...covered, 'SCHEMA', ...fields];
+  return [
+    'FT.CREATE',
+    name,
+    ...covered,
+    ...(isFiltered ? ['FILTER', FILTER] : []),
+    'SCHEMA',
+    ...fields,
+  ];
 }
 
 /** The inverse of `createCommand`, given the arguments after the name. */
 export function indexOf(args: readonly Uint8Array[]): Index {
   const [, on, , count, ...rest] = args.map(toText);
-  return { on: on as Index['on'], prefixes: rest.slice(0, Number(count)) };
+  return {
+    on: on as Index['on'],
+    prefixes: rest.slice(0, Number(count)),
+    isFiltered: rest.includes('FILTER'),
+  };
 }
 
 export const encodeVector = (vector: readonly number[]): Buffer =>
@@ -64,6 +83,7 @@ export interface Document {
   readonly tags?: readonly string[] | undefined;
   readonly n?: number | undefined;
   readonly bad?: string | undefined;
+  readonly serial?: number | undefined;
   /** UTF-8 bytes. */
   readonly text?: ByteKey | undefined;
   readonly place?: string | undefined;
@@ -116,6 +136,15 @@ export function contentOf({ on }: Index, fields: readonly string[]): string {
  * @param time - Cluster time. Use 0 to include what has expired.
  */
 export function documentOf(index: Index, value: BackupKey | null, time: number): Document | null {
+  const document = unfilteredDocumentOf(index, value, time);
+  return index.isFiltered && (document?.n ?? Infinity) < MIN_FILTERED_N ? null : document;
+}
+
+function unfilteredDocumentOf(
+  index: Index,
+  value: BackupKey | null,
+  time: number,
+): Document | null {
   if (value?.type !== (index.on === 'HASH' ? HASH : JSON_DOCUMENT)) return null;
   if (!index.prefixes.some((prefix) => value.key.startsWith(prefix))) return null;
   if ((value.expiresAt ?? Infinity) <= time) return null;
@@ -127,11 +156,12 @@ export function documentOf(index: Index, value: BackupKey | null, time: number):
   const live = hashFields(value).filter(({ expiresAt }) => (expiresAt ?? Infinity) > time);
   if (live.length === 0) return null;
   const pairs = live.map((field) => [field.name, toText(field.value)] as const);
-  const { tags, n, bad, text, place, vector } = Object.fromEntries(pairs);
+  const { tags, n, serial, bad, text, place, vector } = Object.fromEntries(pairs);
   const floats = Buffer.from(vector ?? '', 'latin1');
   return {
     tags: tags?.split(','),
     n: n === undefined ? undefined : Number(n),
+    serial: serial === undefined ? undefined : Number(serial),
     bad,
     text,
     place,
@@ -175,6 +205,12 @@ export const hasTag = (...tags: readonly string[]): Filter => ({
   text: `@tags:{${tags.join('|')}}`,
   matches: (document) => tags.some((tag) => document.tags?.includes(tag)),
 });
+
+/** Only an index that has been altered accepts this. */
+export const HAS_ADDED: Filter = {
+  text: `@${ADDED}:[0 +inf]`,
+  matches: ({ serial }) => serial !== undefined,
+};
 
 /** Asks for all matches, with their content. */
 export const searchAll = (filter = EVERYTHING): Search => ({

@@ -1,4 +1,4 @@
-/** The clients of a search seed: they write documents, query them, and create and drop indexes. */
+/** The clients of a search seed: they write documents, query them, and create, change and drop indexes. */
 
 import type { ReadMode } from '../../../src/api/request.js';
 import type { Argument } from '../../redis/support/encode-command.js';
@@ -9,9 +9,11 @@ import { type SearchesAfterWrites, TWIN } from '../invariants/searches-after-wri
 import { randomAggregation } from '../search/aggregations.js';
 import { type Command, SearchClient } from '../search/client.js';
 import {
+  ADDED,
   createCommand,
   EVERYTHING,
   encodeVector,
+  HAS_ADDED,
   type Index,
   randomFields,
   randomFilter,
@@ -32,7 +34,10 @@ const STABLE_INDEXES = new Map<string, Index>([
 ]);
 /** This index is dropped and created again, each time with one of several definitions. */
 const CHANGING = 'changing';
-const NAMES = [...STABLE_INDEXES.keys(), CHANGING];
+const INDEX_NAMES = [...STABLE_INDEXES.keys(), CHANGING];
+/** Moves from one index to another. */
+const ALIAS = 'alias';
+const NAMES = [...INDEX_NAMES, ALIAS];
 /** One hash tag in each quarter of the slots. */
 const HASH_TAGS = ['{a}', '{b}', '{c}', '{d}'];
 const READ_MODES: readonly (ReadMode | undefined)[] = [
@@ -95,6 +100,7 @@ export class SearchWorkload {
     this.#repeat(2 * thinkMs, () => this.#increment().then(() => this.#readCounters()));
     this.#repeat(700, () => this.#createMissing());
     if (rng.below(4) > 0) this.#repeat(rng.pick([500, 2_000]), () => this.#changeIndex());
+    if (rng.below(4) > 0) this.#repeat(rng.pick([500, 2_000]), () => this.#editIndex());
     if (rng.below(3) === 0) this.#repeat(5_000, () => this.#flush());
   }
 
@@ -188,13 +194,27 @@ export class SearchWorkload {
   async #changeIndex(): Promise<void> {
     const rng = this.#rng;
     const on = rng.pick(['HASH', 'JSON'] as const);
-    const create = createCommand(CHANGING, { on, prefixes: [rng.pick(['a:', 'b:', 'a:{a'])] });
+    const prefixes = [rng.pick(['a:', 'b:', 'a:{a'])];
+    const create = createCommand(CHANGING, { on, prefixes, isFiltered: rng.below(2) === 0 });
     const drop = ['FT.DROPINDEX', CHANGING, ...rng.subset(['DD'], 500)];
     const commands = rng.pick([[create], [drop], [drop, create], [...this.#write(), create]]);
     const onDeleted = this.#searches.beginDeletion(CHANGING);
     const replies = await this.#send(commands);
     if (commands[0]?.includes('DD') && replies?.[0] === '+OK') onDeleted();
     await this.#query(CHANGING, this.#randomQuery());
+  }
+
+  /** Adds a field or moves the alias, and queries the result. Many of these commands are refused. */
+  async #editIndex(): Promise<void> {
+    const rng = this.#rng;
+    const name = rng.pick(NAMES);
+    const path = name === 'documents' ? '$.serial' : 'serial';
+    // The path may not suit the type of the other indexes, so no query may depend on it.
+    const attribute = rng.pick(STABLE_INDEXES.has(name) ? [ADDED, 'another'] : ['another']);
+    const alter = ['FT.ALTER', name, 'SCHEMA', 'ADD', path, 'AS', attribute, 'NUMERIC'];
+    const alias = [rng.pick(['FT.ALIASADD', 'FT.ALIASUPDATE']), ALIAS, rng.pick(INDEX_NAMES)];
+    await this.#send([rng.pick([alter, alter, alias, alias, ['FT.ALIASDEL', ALIAS]])]);
+    await this.#query(name, searchAll(HAS_ADDED));
   }
 
   async #flush(): Promise<void> {
