@@ -117,9 +117,8 @@ class GroupCollector implements Collector<AggregatePart> {
     const columns: (Float64Array | null)[] = [];
     for (const call of reducers) {
       const source = call.name === 'COUNT' ? null : sourceOf(call.input);
-      if (source !== null && source?.kind !== 'number' && source?.kind !== 'numbers') return false;
-      if (source?.kind === 'numbers' && (await matches.numberArrays(source.field)).size > 0)
-        return false;
+      if (source !== null && source?.kind !== 'number') return false;
+      if (source !== null && (await matches.numberArrays(source.field)).size > 0) return false;
       const numbers = source && (await matches.numbers(source.field));
       if (numbers?.remainders) return false;
       columns.push(numbers?.values ?? null);

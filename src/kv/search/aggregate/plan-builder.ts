@@ -30,7 +30,7 @@ const KEY_PROPERTY = '__key';
 const SCORE_PROPERTY = '__score';
 const BY_RANK: SortKey = { slot: RANK_SLOT, direction: 1 };
 
-export interface Property extends Pick<Output, 'slot' | 'isStored'> {
+export interface Property extends Omit<Output, 'name'> {
   /** The field of the schema whose values it has, if any. */
   readonly field?: Field | undefined;
 }
@@ -81,7 +81,7 @@ export class PlanBuilder {
   #properties = new Map<ByteKey, Property>();
   /** The score and the distances. LOAD finds every other name in the document, even if it is an alias too. */
   readonly #fromQuery = new Map<ByteKey, Property>();
-  readonly #arraySlots = new Map<Field, number>();
+  readonly #tagSlots = new Map<Field, number>();
   #slots = RANK_SLOT + 1;
   /** The slot of `LOAD *` on hashes. */
   #wholeHash: number | null = null;
@@ -128,16 +128,13 @@ export class PlanBuilder {
     return property;
   }
 
-  /** Like `property`, but has all the tags or numbers of a JSON array, and not only what LOAD returns. */
+  /** Like `property`, but has the tags of a JSON array as a list, where LOAD returns the array's text. */
   allValues(name: ByteKey): Property {
     const property = this.property(name);
     const { field } = property;
-    if (this.#isGrouped || this.#schema.on === 'HASH') return property;
-    if (field?.type !== 'TAG' && field?.type !== 'NUMERIC') return property;
-    const source: Source =
-      field.type === 'TAG' ? { kind: 'tag', field } : { kind: 'numbers', field };
-    const slot = this.#arraySlots.get(field) ?? this.#input(source);
-    this.#arraySlots.set(field, slot);
+    if (!property.isJson || field?.type !== 'TAG') return property;
+    const slot = this.#tagSlots.get(field) ?? this.#input({ kind: 'tag', field });
+    this.#tagSlots.set(field, slot);
     return { ...property, slot };
   }
 
@@ -161,16 +158,17 @@ export class PlanBuilder {
     this.#wholeHash = null;
     this.#isGrouped = true;
     for (const [name, property] of keys)
-      this.#properties.set(name, { ...property, slot: this.#newSlot() });
+      this.#properties.set(name, { ...property, isJson: false, slot: this.#newSlot() });
     for (const { name, picksFrom } of reducers) {
       if (this.#properties.has(name))
         throw new CommandError(`Property \`${excerpt(name)}\` specified more than once`);
-      this.#properties.set(name, { isStored: false, ...picksFrom, slot: this.#newSlot() });
+      const { isStored = false, field } = picksFrom ?? {};
+      this.#properties.set(name, { isStored, field, slot: this.#newSlot() });
     }
   }
 
   sortKey(name: ByteKey, direction: 1 | -1): SortKey {
-    const { slot, field } = this.property(name);
+    const { slot, field } = this.allValues(name);
     if (!sortsInAnyCase(field)) return { slot, direction };
     return { slot: this.#compute({ computation: caseFolding(slot), reads: [slot] }), direction };
   }
@@ -210,8 +208,7 @@ export class PlanBuilder {
     if (steps.every(({ kind }) => kind === 'row')) steps.push(sortStep([]));
     const index = steps.findIndex(({ kind }) => kind !== 'row');
     const outputs: Output[] = [];
-    for (const [name, { slot, isStored }] of this.#properties)
-      outputs.push({ name, slot, isStored });
+    for (const [name, property] of this.#properties) outputs.push({ ...property, name });
     if (this.#wholeHash !== null)
       outputs.push({ name: null, slot: this.#wholeHash, isStored: true });
     return {
@@ -260,7 +257,7 @@ export class PlanBuilder {
     if (identifier === KEY_PROPERTY) source = { kind: 'key' };
     else if (field?.type === 'NUMERIC') source = { kind: 'number', field };
     else if (field?.type === 'TAG' && on === 'HASH') source = { kind: 'tag', field };
-    return { slot: this.#input(source), isStored: true, field };
+    return { slot: this.#input(source), isStored: true, isJson: on === 'JSON', field };
   }
 
   #compile(source: ByteKey): Pick<RowStep, 'computation' | 'reads'> {
@@ -271,8 +268,8 @@ export class PlanBuilder {
       return slot;
     };
     const arraySlotOf = (name: ByteKey): number | null => {
-      const { slot } = this.allValues(name);
-      if (slot === this.property(name).slot) return null;
+      const { slot, field, isJson } = this.allValues(name);
+      if (!isJson || (field?.type !== 'TAG' && field?.type !== 'NUMERIC')) return null;
       reads.push(slot);
       return slot;
     };

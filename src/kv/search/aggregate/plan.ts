@@ -23,9 +23,8 @@ export const RANK_SLOT = 0;
 export type Source =
   | { readonly kind: 'key' | 'score' }
   | { readonly kind: 'distance'; readonly name: ByteKey }
+  /** These two are a list if the document has several values. */
   | { readonly kind: 'number'; readonly field: NumericField }
-  /** These two are a list if the document has several values. `number` is only the first. */
-  | { readonly kind: 'numbers'; readonly field: NumericField }
   | { readonly kind: 'tag'; readonly field: TagField }
   /** An attribute, a hash field or a JSON path. */
   | { readonly kind: 'stored'; readonly identifier: ByteKey }
@@ -103,6 +102,8 @@ export interface Output {
   readonly slot: number;
   /** Whether its numbers come straight from documents. They then keep all their digits. */
   readonly isStored: boolean;
+  /** Whether a list is the values of one JSON attribute, which a reply has as JSON text. */
+  readonly isJson?: boolean;
 }
 
 export interface CursorOptions {

@@ -30,11 +30,13 @@ function toText(value: Value, isStored: boolean): Value {
 /** Returns the alternating names and values that a row has in a reply. Its numbers become strings. */
 export function toFields(outputs: readonly Output[], row: Readonly<Row>): Row {
   const fields: Row = [];
-  for (const { name, slot, isStored } of outputs) {
+  for (const { name, slot, isStored, isJson } of outputs) {
     const value = row[slot];
     if (value === undefined) continue;
-    if (name !== null) fields.push(name, toText(value, isStored));
-    else {
+    if (name !== null) {
+      const text = toText(value, isStored);
+      fields.push(name, isJson && isList(text) ? `[${text.join()}]` : text);
+    } else {
       const taken = new NameSet(outputs.flatMap((output) => output.name ?? []));
       const hash = value as readonly string[];
       for (let i = 0; i < hash.length; i += 2)

@@ -48,11 +48,10 @@ async function openColumn(source: Source, matches: Matches): Promise<Column | nu
       return (position) => matches.scores![position];
     case 'distance':
       return numberColumn({ values: await matches.distances(source.name), remainders: null });
-    case 'number':
-      return numberColumn(await matches.numbers(source.field));
-    case 'numbers': {
+    case 'number': {
       const first = numberColumn(await matches.numbers(source.field));
       const arrays = await matches.numberArrays(source.field);
+      if (arrays.size === 0) return first;
       return (position) => {
         const array = arrays.get(position);
         if (array === undefined) return first(position);
@@ -150,7 +149,7 @@ export class RowLoader {
     };
     for (const { slot, location } of this.#stored!) {
       if (location !== null) {
-        const value = yield* readStored(location, content, this.#work);
+        const value = yield* readStored(location, content, this.#work, 'all');
         const text = value && copy(value.bytes);
         row[slot] = value?.isNumber ? toNumeric(text) : text;
       } else if (content.kind === 'hash') {

@@ -7,7 +7,7 @@ import { ITEM_UNITS } from '../work.js';
 import { MAX_EVALUATION_UNITS } from './expression/expression.js';
 import type { Meter } from './meter.js';
 import type { RowStep, SortKey } from './plan.js';
-import { compareValues, isTrue, type Row } from './values.js';
+import { compareValues, isList, isTrue, type Row, type Value } from './values.js';
 
 const ROW_TOO_COSTLY = new CommandError(
   `ERR the expressions exceed the limit of ${MAX_EVALUATION_UNITS} bytes processed for one row`,
@@ -31,11 +31,15 @@ export function runRowSteps(steps: readonly RowStep[], row: Row, meter: Meter): 
 /** Returns a negative number if `a` comes first. */
 export type Order<T> = (a: T, b: T) => number;
 
+/** A list sorts by its first element, as the values of a JSON array do in FT.SEARCH and in Redis. */
+const sortValue = (value: Value | undefined): Value | undefined =>
+  isList(value) ? value[0] : value;
+
 export const orderBy =
   (keys: readonly SortKey[]): Order<Readonly<Row>> =>
   (a, b) => {
     for (const { slot, direction } of keys) {
-      const order = compareValues(a[slot], b[slot], direction);
+      const order = compareValues(sortValue(a[slot]), sortValue(b[slot]), direction);
       if (order !== 0) return order;
     }
     return 0;

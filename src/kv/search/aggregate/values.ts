@@ -11,7 +11,7 @@ import { parseDouble } from '../../encodings/strtod.js';
  */
 export type Numeric = number | bigint;
 export type Scalar = Numeric | ByteKey | null;
-/** Lists come from `split`, TOLIST and RANDOM_SAMPLE. */
+/** Lists come from JSON arrays, `split`, TOLIST and RANDOM_SAMPLE. */
 export type Value = Scalar | readonly Value[];
 
 /** The values of a document or group, by slot. A property that it lacks is undefined. */
@@ -22,10 +22,10 @@ export const isNumeric = (value: Value | undefined): value is Numeric =>
 
 export const isList = (value: Value | undefined): value is readonly Value[] => Array.isArray(value);
 
-/** Zero, null, the empty string and the empty list are false. */
+/** Zero, null and the empty string are false. A list is true if any of its elements is. */
 export function isTrue(value: Value): boolean {
   if (value === null) return false;
-  return isNumeric(value) ? value !== 0 : value.length > 0;
+  return isList(value) ? value.some(isTrue) : value !== 0 && value !== '';
 }
 
 const LONG_INTEGER = /^[+-]?\d{16,20}$/;

@@ -136,7 +136,7 @@ const ELEMENTS: readonly ScannedPath[] = [
   { segments: [{ selector: { kind: 'wildcard' }, isRecursive: false }] },
 ];
 /** Bounds the memory of an analysis, even if the values are nulls or duplicates. */
-const MAX_JSON_VALUES = 128 * 1024;
+export const MAX_JSON_VALUES = 128 * 1024;
 const TOO_MANY_VALUES = new Unindexable(
   `the indexed fields exceed the limit of ${MAX_JSON_VALUES} values per document`,
 );

@@ -118,7 +118,7 @@ export class Projection {
         if (distance !== null) value = fromByteKey(formatDistance(distance));
       } else if (column.kind === 'key') value = fromByteKey(key);
       else if (column.kind !== 'hash')
-        value = (yield* readStored(column, content!, this.#work))?.bytes;
+        value = (yield* readStored(column, content!, this.#work, 'first'))?.bytes;
       else if (content?.kind === 'hash') {
         // A name must not occur twice in a map.
         for (const [name, each] of content.fields)

@@ -1,14 +1,15 @@
 /** Finds the value of an attribute, a hash field or a JSON path in a stored document. */
 
+import { MAX_VALUE_BYTES } from '../../../api/limits.js';
 import { asBuffer, type ByteKey, fromByteKey } from '../../../common/bytes.js';
-import type { Steps } from '../../../common/steps.js';
+import { forEachInSteps, type Steps } from '../../../common/steps.js';
 import { SHORT_STEPS } from '../../handler/budget.js';
 import { CommandError } from '../../handler/errors.js';
 import { JsonNode, type Meter } from '../../json/node.js';
 import { type JsonPath, parsePath } from '../../json/path.js';
 import { isOpening, QUOTE } from '../../json/scan.js';
 import { select } from '../../json/select.js';
-import { pathsOf } from '../indexing/field-values.js';
+import { MAX_JSON_VALUES, pathsOf } from '../indexing/field-values.js';
 import {
   isScannable,
   JsonScanner,
@@ -40,6 +41,25 @@ const PATH_TOO_COSTLY = new CommandError(
   'LIMIT',
 );
 
+const TOO_MANY_MATCHES = new CommandError(
+  `ERR a JSON path in LOAD exceeds the limit of ${MAX_JSON_VALUES} matches or ${MAX_VALUE_BYTES} bytes per document`,
+  'LIMIT',
+);
+
+function* toArray(text: Buffer, spans: readonly Span[]): Steps<Buffer> {
+  // The matches of `..` can contain each other.
+  const bytes = spans.reduce((sum, { start, end }) => sum + end - start + 1, 1);
+  if (bytes > MAX_VALUE_BYTES) throw TOO_MANY_MATCHES;
+  const array = Buffer.alloc(bytes, ',');
+  let at = 1;
+  yield* forEachInSteps(spans, ({ start, end }) => {
+    at += text.copy(array, at, start, end) + 1;
+  });
+  array.write('[');
+  array.write(']', bytes - 1);
+  return array;
+}
+
 function pathMeter(): Meter {
   let steps = 0;
   return {
@@ -67,27 +87,35 @@ export function locateValue(schema: Schema, identifier: ByteKey): ValueLocation 
   }
 }
 
-/** A path yields its first match. Returns undefined if there is no value, or it is a JSON null. */
+/**
+ * Returns undefined if there is no value, or it is a JSON null.
+ *
+ * @param matches - Which matches of a path to return. Several of them become a JSON array.
+ */
 export function* readStored(
   location: ValueLocation,
   content: DocumentContent,
   work: Work,
+  matches: 'first' | 'all',
 ): Steps<StoredValue | undefined> {
   if (content.kind === 'hash') {
     const bytes = location.kind === 'hash-field' ? content.fields.get(location.field) : undefined;
     return bytes && { bytes };
   }
   const text = asBuffer(content.text);
-  let span: Span | undefined;
+  let spans: Span[] = [];
   if (location.kind === 'path') {
     yield;
-    span = select(location.path, JsonNode.root(text, pathMeter()))[0];
+    spans = [...select(location.path, JsonNode.root(text, pathMeter()))];
   } else if (location.kind === 'scanned-path') {
     const scanner = new JsonScanner(text, work, (_, match) => {
-      span ??= match;
+      if (spans.length === MAX_JSON_VALUES) throw TOO_MANY_MATCHES;
+      if (matches === 'all' || spans.length === 0) spans.push(match);
     });
     yield* scanner.scan([location.path]);
   } else return { bytes: text };
+  if (matches === 'all' && spans.length > 1) return { bytes: yield* toArray(text, spans) };
+  const [span] = spans;
   if (span === undefined) return undefined;
   const { start, end } = span;
   if (text[start] === QUOTE) return { bytes: fromByteKey(yield* unquoteInSteps(text, span)) };

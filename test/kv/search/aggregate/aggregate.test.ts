@@ -243,9 +243,23 @@ describe('FT.AGGREGATE', () => {
       ['@tags!="x"', 'b c'],
       ['@p<2', 'a'],
       ['@p>4', 'a b'],
+      ['exists(@p)&&@p*2==2', 'a'],
+      ['startswith(@tags,"y")', 'a b'],
+      ['startswith(@tags,"z")||upper(@tags)=="X"', 'a'],
     ])('filters by %s', async (expression, keys) => {
       const line = `* FILTER ${expression} GROUPBY 0 REDUCE TOLIST 1 @__key AS keys`;
       expect(await aggregate(shards, line)).toEqual([1, `keys [${keys}]`]);
+    });
+
+    it.each([
+      ['LOAD 2 @tags @p', [3, 'tags ["x","y"] p [9,1]', 'tags y p 5', 'tags []']],
+      ['LOAD 3 $.v[*] AS v', [3, 'v [{"p":9},{"p":1}]', 'v {"p":5}', '']],
+      ['SORTBY 2 @p DESC', [3, 'p [9,1]', 'p 5', '']],
+      ['SORTBY 2 @tags DESC', [3, 'tags y', 'tags ["x","y"]', 'tags []']],
+      ['FILTER @p>0 APPLY @p*@p AS q', [2, 'p [9,1] q [81 1]', 'p 5 q 25']],
+      ['FILTER @p>0 APPLY floor(@p/4) AS q GROUPBY 1 @q', [3, 'q 0', 'q 1', 'q 2']],
+    ])('loses no value in %s', async (steps, rows) => {
+      expect(await aggregate(shards, `* ${steps}`)).toEqual(rows);
     });
 
     it('reduces and groups by every number', async () => {

@@ -46,6 +46,7 @@ const TOO_COSTLY = new CommandError(
   `ERR the expression exceeds the limit of ${MAX_EVALUATION_UNITS} bytes processed for one row`,
   'LIMIT',
 );
+const UNEQUAL_LISTS = new CommandError('ERR the lists in one operation differ in length');
 const NODE_UNITS = ITEM_UNITS / 4;
 
 const ARITHMETIC = {
@@ -60,24 +61,22 @@ const ARITHMETIC = {
 
 const COMPARISONS = {
   '==': (a, b) => areEqual(a, b),
-  '!=': (a, b) => !areEqual(a, b),
   '<': (a, b) => order(a, b) < 0,
   '<=': (a, b) => order(a, b) <= 0,
   '>': (a, b) => order(a, b) > 0,
   '>=': (a, b) => order(a, b) >= 0,
 } satisfies Partial<Record<Operator, (a: Value, b: Value) => boolean>>;
 
-const isComparison = (operator: Operator): operator is keyof typeof COMPARISONS =>
-  operator in COMPARISONS;
+type Comparison = keyof typeof COMPARISONS | '!=';
+
+const isComparison = (operator: Operator): operator is Comparison =>
+  operator === '!=' || operator in COMPARISONS;
 
 /** A JSON boolean is the tag `true` or `false`, but LOAD returns it as 1 or 0. Both must compare equal. */
 const booleanFor = (value: Value, other: Value): Value =>
   (value === 'true' || value === 'false') && toNumeric(other) !== null
     ? Number(value === 'true')
     : value;
-
-const isArithmetic = (operator: Operator): operator is keyof typeof ARITHMETIC =>
-  operator in ARITHMETIC;
 
 function requireNumeric(value: Value): Numeric {
   const numeric = toNumeric(value);
@@ -87,10 +86,8 @@ function requireNumeric(value: Value): Numeric {
 }
 
 /** A number equals a string that spells it. */
-function areEqual(a: Value, b: Value): boolean {
-  if (isNumeric(a) || isNumeric(b)) return toNumeric(a) === toNumeric(b);
-  return isList(a) ? compareValues(a, b) === 0 : a === b;
-}
+const areEqual = (a: Value, b: Value): boolean =>
+  isNumeric(a) || isNumeric(b) ? toNumeric(a) === toNumeric(b) : a === b;
 
 /** Null is less than any other value. Returns NaN if either value is NaN. */
 function order(a: Value, b: Value): number {
@@ -158,10 +155,9 @@ export class Expression {
       }
       case 'binary': {
         const { operator, left, right } = node;
-        return (
-          (isComparison(operator) && this.#arrayComparison(operator, left, right)) ||
-          this.#binary(operator, this.#compile(left), this.#compile(right))
-        );
+        return isComparison(operator)
+          ? this.#comparison(operator, left, right)
+          : this.#binary(operator, this.#compile(left), this.#compile(right));
       }
       case 'call':
         return this.#call(node.name, node.args);
@@ -170,8 +166,10 @@ export class Expression {
 
   #property(name: ByteKey): Evaluate {
     const slot = this.#scope.slotOf(name);
+    const arraySlot = this.#scope.arraySlotOf?.(name) ?? slot;
     return (row) => {
-      const value = row[slot];
+      // A JSON boolean is 1 or 0, and the text of an array stands for its tags.
+      const value = typeof row[slot] === 'string' ? (row[arraySlot] ?? []) : row[slot];
       if (value !== undefined) return value;
       throw new CommandError(
         `Could not find the value for a parameter name, consider using EXISTS if applicable for ${excerpt(name)}`,
@@ -179,52 +177,46 @@ export class Expression {
     };
   }
 
-  #binary(operator: Operator, left: Evaluate, right: Evaluate): Evaluate {
+  #binary(operator: Exclude<Operator, Comparison>, left: Evaluate, right: Evaluate): Evaluate {
     if (operator === '&&') return (row) => Number(isTrue(left(row)) && isTrue(right(row)));
     if (operator === '||') return (row) => Number(isTrue(left(row)) || isTrue(right(row)));
     if (operator === '^' && this.#scope.isPortable) throw notPortable('^');
-    if (isArithmetic(operator)) {
-      const apply = ARITHMETIC[operator];
-      return (row) => apply(Number(requireNumeric(left(row))), Number(requireNumeric(right(row))));
-    }
-    const holds = COMPARISONS[operator];
-    return (row) => {
-      const [a, b] = [left(row), right(row)];
-      this.#charge(Math.min(valueBytes(a), valueBytes(b)));
-      return Number(holds(a, b));
-    };
+    const apply = ARITHMETIC[operator];
+    const compute = ([a, b]: readonly Value[]): Value =>
+      apply(Number(requireNumeric(a!)), Number(requireNumeric(b!)));
+    return (row) => this.#elementwise([left(row), right(row)], compute);
+  }
+
+  /** Computes a list if any operand is one. So `[9, 1] * 2` is `[18, 2]`, and `[9, 1] * [2, 3]` is `[18, 3]`. */
+  #elementwise(operands: readonly Value[], compute: (operands: readonly Value[]) => Value): Value {
+    const list = operands.find(isList);
+    if (list === undefined) return compute(operands);
+    if (operands.some((each) => isList(each) && each.length !== list.length)) throw UNEQUAL_LISTS;
+    return list.flatMap((_, i) => {
+      this.#charge(ITEM_UNITS * operands.length);
+      return compute(operands.map((each) => (isList(each) ? each[i]! : each)));
+    });
   }
 
   /**
-   * A comparison with a JSON attribute holds if it does for any of its values, like a condition of a
-   * query. `!=` holds if none is equal. Returns null unless one side is such an attribute.
+   * A comparison with a list holds if it does for any element, like a condition of a query. `!=` holds if
+   * none is equal. A JSON attribute is read from the index, and counts as an empty list if it is missing.
    */
-  #arrayComparison(operator: keyof typeof COMPARISONS, ...sides: SyntaxNode[]): Evaluate | null {
-    const slots = sides.map((side) =>
-      side.kind === 'property' ? (this.#scope.arraySlotOf?.(side.name) ?? null) : null,
-    );
-    if (slots.every((slot) => slot === null)) return null;
-    const [left, right] = slots.map((slot, i): ((row: Readonly<Row>) => readonly Value[]) => {
-      if (slot === null) {
-        const evaluate = this.#compile(sides[i]!);
-        return (row) => [evaluate(row)];
-      }
-      return (row) => {
-        const value = row[slot] ?? [];
-        return isList(value) ? value : [value];
-      };
+  #comparison(operator: Comparison, ...sides: SyntaxNode[]): Evaluate {
+    let hasJson = false;
+    const [left, right] = sides.map((side): Evaluate => {
+      const slot = side.kind === 'property' ? (this.#scope.arraySlotOf?.(side.name) ?? null) : null;
+      hasJson ||= slot !== null;
+      return slot === null ? this.#compile(side) : (row) => row[slot] ?? [];
     });
     const holds = COMPARISONS[operator === '!=' ? '==' : operator];
-    return (row) => {
-      const others = right!(row);
-      const isMet = left!(row).some((a) =>
-        others.some((b) => {
-          this.#charge(Math.min(valueBytes(a), valueBytes(b)));
-          return holds(booleanFor(a, b), booleanFor(b, a));
-        }),
-      );
-      return Number(isMet !== (operator === '!='));
+    const holdsForAny = (a: Value, b: Value): boolean => {
+      if (isList(a)) return a.some((element) => holdsForAny(element, b));
+      if (isList(b)) return b.some((element) => holdsForAny(a, element));
+      this.#charge(Math.min(valueBytes(a), valueBytes(b)));
+      return hasJson ? holds(booleanFor(a, b), booleanFor(b, a)) : holds(a, b);
     };
+    return (row) => Number(holdsForAny(left!(row), right!(row)) !== (operator === '!='));
   }
 
   #call(name: string, args: readonly SyntaxNode[]): Evaluate {
@@ -246,10 +238,14 @@ export class Expression {
     checkArity(name, args.length, ...spec.arity);
     const call = this.#scope.isPortable && spec.portable !== undefined ? spec.portable : spec.call;
     if (call === null) throw notPortable(name);
-    return (row) => {
-      const values = operands.map((operand) => operand(row));
+    const compute = (values: readonly Value[]): Value => {
       for (const value of values) this.#charge(valueBytes(value));
       return call(values, this.#charge);
     };
+    return (row) =>
+      this.#elementwise(
+        operands.map((operand) => operand(row)),
+        compute,
+      );
   }
 }
