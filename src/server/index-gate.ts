@@ -51,10 +51,7 @@ interface HeldWrite extends Cost {
   readonly tag: number;
 }
 
-export type GateCredits = Pick<
-  WriteCredits,
-  'isCalm' | 'limitedIndexes' | 'trySpend' | 'onAnswered' | 'onGrant'
->;
+export type GateCredits = Pick<WriteCredits, 'indexes' | 'trySpend' | 'onAnswered' | 'onGrant'>;
 
 export class IndexGate implements Router {
   readonly #clock: Clock;
@@ -84,8 +81,8 @@ export class IndexGate implements Router {
 
   execute(routed: Routed, done: HeldWrite['done']): void {
     const { work, requester, requestId } = routed;
-    const isCalm = this.#credits.isCalm && this.#held.size === 0;
-    if (isCalm || !work.isWrite || requester === undefined) {
+    const isUnused = this.#credits.indexes.size === 0 && this.#held.size === 0;
+    if (isUnused || !work.isWrite || requester === undefined) {
       this.#next.execute(routed, done);
       return;
     }
@@ -107,12 +104,12 @@ export class IndexGate implements Router {
   }
 
   #costOf(request: Request): Cost {
-    const indexes = this.#credits.limitedIndexes;
+    const indexes = this.#credits.indexes;
     const indexIds = new Set<IndexId>();
     let keys = 0;
     for (const { database, key } of namedKeys(request)) {
       const name = toByteKey(key);
-      for (const index of indexes)
+      for (const index of indexes.values())
         if (database === 0 && hasIndexedPrefix(index, name)) indexIds.add(index.id);
       if (++keys === MAX_CHECKED_KEYS) break;
     }

@@ -61,8 +61,7 @@ class Model {
     metrics: this.metrics,
     memory: new MemoryBudget(16 * 1024 ** 2),
     writeCredits: {
-      isCalm: true,
-      limitedIndexes: [],
+      indexes: new Map(),
       trySpend: () => true,
       onAnswered: () => undefined,
       onGrant: null,

@@ -158,6 +158,17 @@ describe('writes to the keys of an index', () => {
     expect(sent).toHaveLength(8);
   });
 
+  it('are limited before the first grant, and pass as the earlier ones are answered', () => {
+    const { clock, inFlight, sent, send } = createCluster();
+    for (let i = 0; i < 300; i++) send(`hset doc:${i} f ${TEXT}`);
+    send(`set other ${TEXT}`);
+    expect(sent).toHaveLength(20);
+    expect(sent.at(-1)).toBe('set other');
+    for (const done of inFlight.splice(0)) done(1);
+    clock.runDeferred();
+    expect(sent).toHaveLength(39);
+  });
+
   it('wait as soon as the backlog is too large, even in the middle of a step', () => {
     const { clock, nodes, sent, send } = createCluster();
     nodes[0].step(LIMIT / 2);

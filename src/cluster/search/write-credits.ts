@@ -6,6 +6,9 @@
  * starts to grant credit: several times a second, it tells all nodes how many more bytes fit below the limit.
  * Writes to the index's keys spend that credit, or wait for the next grant (`server/index-gate.ts`).
  *
+ * The first grant comes too late for a burst of writers. So without one, a node still limits the writes to
+ * an index that it has in flight, like TCP's initial window.
+ *
  * Correctness does not depend on this, so nothing but a working indexer may keep writes waiting:
  *
  * - A grant lapses unless it is renewed, and writes then need no credit.
@@ -29,6 +32,9 @@ const STUCK_MS = 5000;
 const MAX_IN_FLIGHT_MS = 1000;
 /** How far writes that cannot wait any longer may raise the backlog, as a multiple of its limit. */
 const OVERDRAFT_RATIO = 32;
+
+/** How much a node may have in flight for an index without a grant, as a multiple of the limit. */
+const WINDOW_RATIO = 2;
 
 interface Credit {
   readonly indexId: IndexId;
@@ -71,7 +77,7 @@ export interface WriteCreditsDeps {
 }
 
 export class WriteCredits {
-  /** Called when a grant has arrived. */
+  /** Called when a grant has arrived, or a full window has room again. */
   onGrant: (() => void) | null = null;
   readonly #deps: WriteCreditsDeps;
   readonly #sendGrant: RemoteCall<Grant, null>;
@@ -83,6 +89,9 @@ export class WriteCredits {
   #isGranting = false;
   /** The writes that have spent credit and are not answered yet, and when they did. */
   readonly #inFlight = new Map<Cost, number>();
+  /** The sum of `#inFlight`, for each index that has any. */
+  readonly #bytesInFlight = new Map<IndexId, number>();
+  #isWindowFull = false;
   /** What is left of each node's last grant, oldest first. */
   #received: (Credit & { readonly node: NodeId; readonly endsAt: number })[] = [];
 
@@ -91,8 +100,11 @@ export class WriteCredits {
     this.#sendGrant = deps.messenger.define('writeCredits', 'json', ({ node, credits }: Grant) => {
       const endsAt = deps.clock.monotonic() + GRANT_LIFETIME_MS;
       this.#received = this.#received.filter((credit) => credit.node !== node);
+      this.#forgetSlowWrites();
       for (const credit of credits) {
-        const bytes = credit.bytes - this.#bytesInFlight(credit.indexId);
+        // A backlog lacks the writes that are still in flight. If those take 200 ms, eight grants would
+        // otherwise hand out the same room.
+        const bytes = credit.bytes - (this.#bytesInFlight.get(credit.indexId) ?? 0);
         this.#received.push({ ...credit, bytes, node, endsAt });
       }
       this.onGrant?.();
@@ -104,15 +116,8 @@ export class WriteCredits {
     });
   }
 
-  /** If true, no write needs credit. */
-  get isCalm(): boolean {
-    return this.#received.length === 0;
-  }
-
-  /** The indexes whose writers need credit. */
-  get limitedIndexes(): IndexDefinition[] {
-    const ids = new Set(this.#credits().map(({ indexId }) => indexId));
-    return [...ids].flatMap((id) => this.#deps.indexes.definitions.get(id) ?? []);
+  get indexes(): ReadonlyMap<IndexId, IndexDefinition> {
+    return this.#deps.indexes.definitions;
   }
 
   /**
@@ -121,29 +126,55 @@ export class WriteCredits {
    */
   trySpend(cost: Cost, mayOverdraw: boolean): boolean {
     const { indexIds, bytes } = cost;
+    if (indexIds.length === 0) return true;
     const credits = this.#credits();
     for (const { indexId, bytes: left, overdraftBytes } of credits)
       if (left + (mayOverdraw ? overdraftBytes : 0) <= 0 && indexIds.includes(indexId))
         return false;
+    this.#forgetSlowWrites();
+    // A full window stays closed until it is half empty, or new writes would pass the held ones.
+    const isFull = this.#exceeds(cost, this.#windowBytes / (this.#isWindowFull ? 2 : 1));
+    this.#isWindowFull ||= isFull;
+    if (isFull && !mayOverdraw) return false;
     for (const credit of credits) if (indexIds.includes(credit.indexId)) credit.bytes -= bytes;
-    if (indexIds.length > 0) this.#inFlight.set(cost, this.#deps.clock.monotonic());
+    this.#inFlight.set(cost, this.#deps.clock.monotonic());
+    this.#count(cost, 1);
     return true;
   }
 
   onAnswered(cost: Cost): void {
-    this.#inFlight.delete(cost);
+    if (!this.#inFlight.delete(cost)) return;
+    this.#count(cost, -1);
+    if (!this.#isWindowFull || this.#exceeds(cost, this.#windowBytes / 2)) return;
+    this.#isWindowFull = false;
+    // The gate may be in the middle of passing its writes.
+    this.#deps.clock.defer(() => this.onGrant?.());
   }
 
-  /**
-   * A backlog lacks the writes that are still in flight. If those take 200 ms, eight grants would
-   * otherwise hand out the same room.
-   */
-  #bytesInFlight(indexId: IndexId): number {
+  get #windowBytes(): number {
+    return WINDOW_RATIO * this.#deps.indexes.limits.delayWritesBytes;
+  }
+
+  /** Whether any index of a write has more than `bytes` in flight. */
+  #exceeds({ indexIds }: Cost, bytes: number): boolean {
+    return indexIds.some((id) => (this.#bytesInFlight.get(id) ?? 0) > bytes);
+  }
+
+  #count({ indexIds, bytes }: Cost, sign: 1 | -1): void {
+    for (const id of indexIds) {
+      const sum = (this.#bytesInFlight.get(id) ?? 0) + sign * bytes;
+      if (sum === 0) this.#bytesInFlight.delete(id);
+      else this.#bytesInFlight.set(id, sum);
+    }
+  }
+
+  #forgetSlowWrites(): void {
     const since = this.#deps.clock.monotonic() - MAX_IN_FLIGHT_MS;
-    let sum = 0;
-    for (const [{ indexIds, bytes }, spentAt] of this.#inFlight)
-      if (spentAt > since && indexIds.includes(indexId)) sum += bytes;
-    return sum;
+    for (const [cost, spentAt] of this.#inFlight) {
+      if (spentAt > since) return;
+      this.#inFlight.delete(cost);
+      this.#count(cost, -1);
+    }
   }
 
   #credits(): readonly Credit[] {
