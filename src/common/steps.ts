@@ -29,9 +29,7 @@ export const SLICE_MS = {
   /** Building a LevelDB batch, for a flush or a received snapshot. */
   storeWrites: 1,
   /** Analyzing documents for secondary indexes, and building their batches. */
-  indexing: 5,
-  /** The same for a new index. It lasts for minutes, and no write waits for it. */
-  backfill: 1,
+  indexing: 1,
   /** All searches of a node that have only just started. */
   cheapSearches: 4,
   /** The longer searches, at each of the other four levels of the `SearchScheduler`. */

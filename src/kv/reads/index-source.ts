@@ -7,7 +7,13 @@ import { RkvError } from '../../common/errors.js';
 import { SLICE_MS, type Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
 import type { IndexView } from '../../storage/store/index/index-view.js';
-import { bitsOf } from '../../storage/store/index/run/bitmap.js';
+import {
+  bitsOf,
+  intersect,
+  isEmpty,
+  subtract,
+  unite,
+} from '../../storage/store/index/run/bitmap.js';
 import { timeSliced } from '../../storage/store/index/run/checkpoint.js';
 import type { Run } from '../../storage/store/index/run/run.js';
 import type { RunView } from '../../storage/store/index/run/run-view.js';
@@ -24,7 +30,6 @@ import {
   readContent,
 } from '../search/indexing/stored-content.js';
 import { filterBetween } from '../search/query/column-filters.js';
-import { intersect, isEmpty, subtract, unite } from '../search/query/doc-sets.js';
 import { buildRuns, type PendingCache, pendingRuns } from '../search/query/pending-runs.js';
 import type { SearchBudget } from '../search/query/search-budget.js';
 import type { IndexSource, Needs } from '../search/query/source.js';

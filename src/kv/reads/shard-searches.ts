@@ -90,7 +90,7 @@ export class ShardSearches {
     this.#indexes = indexes;
     this.#clock = clock;
     this.#scheduler = scheduler;
-    this.#pendingCache = new PendingCache(clock);
+    this.#pendingCache = new PendingCache(clock, scheduler.memory);
     this.#onBug = onBug;
   }
 
@@ -168,7 +168,8 @@ export class ShardSearches {
       view.assertValid();
       return answer(operation, { outcome: 'ok', value });
     } finally {
-      await view.close();
+      // That takes a trip to the thread pool, for which the reply need not wait.
+      view.close().catch(this.#onBug);
     }
   }
 

@@ -98,6 +98,8 @@ export class MemoryIndex implements IndexSource, Budget {
 
   checkExpiry(): void {}
 
+  markBroad(): void {}
+
   async read(
     documents: readonly DocumentRef[],
     hashFields: readonly ByteKey[] | null,

@@ -7,6 +7,7 @@ import type { ByteKey } from '../../../common/bytes.js';
 import type { Steps } from '../../../common/steps.js';
 import type {
   Analysis,
+  AnalysisFailure,
   AnalysisResult,
   ColumnValues,
 } from '../../../storage/store/index/run/types.js';
@@ -42,6 +43,11 @@ import { TERM_KINDS } from './terms.js';
 /** The cost of normalizing, splitting and hashing one byte of text. */
 const BYTE_UNITS = 8;
 
+/** An analysis for a query's `words` stops once its table takes this much memory. */
+const MAX_PARTIAL_BYTES = 4 * 1024 * 1024;
+/** Its result then, which says nothing about the document. */
+export const LEFT_TO_INDEXER: AnalysisFailure = { failure: 'too many words for a query' };
+
 /** The table for the next analysis. One that starts while another is suspended allocates its own. */
 let spareTable: TermTable | null = null;
 
@@ -53,6 +59,7 @@ let spareTable: TermTable | null = null;
  * @param wanted - Limits the terms, the columns and the length to these fields. The other fields are
  *   still checked, so the same documents fail.
  * @param words - Other words may get no terms. They still count for the positions and the length.
+ *   If too many do get one, the result is `LEFT_TO_INDEXER`.
  */
 export function* analyze(
   schema: Schema,
@@ -75,6 +82,7 @@ export function* analyze(
     }
     return yield* builder.finish();
   } catch (error) {
+    if (error === LEFT_TO_INDEXER) return LEFT_TO_INDEXER;
     if (error instanceof Unindexable) return { failure: error.reason };
     throw error;
   } finally {
@@ -91,7 +99,7 @@ class AnalysisBuilder implements WordSink {
   /** Of the field whose text is being split. */
   #ordinal = 0;
   readonly #wantedWords: WordStarts | null;
-  #currentWord: 'empty' | 'kept' | 'skipped' = 'empty';
+  #currentWord: 'empty' | 'kept' | 'maybe-stop-word' | 'skipped' = 'empty';
 
   constructor(schema: Schema, table: TermTable, work: Work, wantedWords: WordStarts | null) {
     this.#wantedWords = wantedWords;
@@ -136,27 +144,29 @@ class AnalysisBuilder implements WordSink {
   append(text: ByteKey, start: number, end: number): void {
     if (this.#currentWord === 'empty') {
       // A word that may be a stop word is kept until its end, since a stop word has no position.
-      const isUnwanted =
-        this.#wantedWords !== null &&
-        end - start > 1 &&
-        !this.#wantedWords.mayInclude(text, start) &&
-        !this.#stopWords.starts.mayInclude(text, start);
-      this.#currentWord = isUnwanted ? 'skipped' : 'kept';
+      if (this.#stopWords.mayInclude(text, start, end)) this.#currentWord = 'maybe-stop-word';
+      else if (this.#wantedWords?.mayInclude(text, start, end) ?? true) this.#currentWord = 'kept';
+      else this.#currentWord = 'skipped';
     }
-    if (this.#currentWord === 'kept') this.#table.append(text, start, end);
+    if (this.#currentWord !== 'skipped') this.#table.append(text, start, end);
   }
 
   endWord(): void {
     const table = this.#table;
-    const isSkipped = this.#currentWord === 'skipped';
+    const kind = this.#currentWord;
     this.#currentWord = 'empty';
-    if (isSkipped) {
+    if (kind === 'skipped') {
       table.skipWord();
       return;
     }
-    const word = table.textOf(table.size, this.#stopWords.maxBytes);
+    const word = kind === 'kept' ? null : table.textOf(table.size, this.#stopWords.maxBytes);
     if (word === null || !this.#stopWords.has(word)) table.addWord();
     table.begin(this.#ordinal, TERM_KINDS.word);
+  }
+
+  #checkSize(): void {
+    if (this.#wantedWords !== null && this.#table.usedBytes > MAX_PARTIAL_BYTES)
+      throw LEFT_TO_INDEXER;
   }
 
   #addNumbers(field: NumericField, numbers: readonly ExactNumber[]): void {
@@ -181,6 +191,7 @@ class AnalysisBuilder implements WordSink {
           if (this.#work.add(BYTE_UNITS * chunk.length)) yield;
         }
         table.add(1);
+        this.#checkSize();
       }
     }
   }
@@ -198,6 +209,7 @@ class AnalysisBuilder implements WordSink {
         // The densest text is `a£a£`, with two words in three bytes.
         yield* table.reserve(Math.ceil((2 * chunk.length) / 3) + 2, chunk.length);
         this.#splitter.push(chunk);
+        this.#checkSize();
         if (this.#work.add(BYTE_UNITS * Math.min(values[i]!.length, CHUNK_BYTES))) yield;
       }
       this.#splitter.end();

@@ -116,12 +116,16 @@ export const analyzeStored = (async (
   return analyzeSafely(definition, document.key, content, wanted, words);
 }) satisfies Analyzer;
 
+const identifiersByIndex = new WeakMap<IndexDefinition, ByteKey[]>();
+
 function identifiersOf(definition: IndexDefinition): ByteKey[] {
   try {
-    const { fields, filter } = schemaOf(definition);
-    return [
-      ...new Set([...fields, ...(filter?.inputs ?? [])].flatMap((each) => each.identifier ?? [])),
-    ];
+    if (!identifiersByIndex.has(definition)) {
+      const { fields, filter } = schemaOf(definition);
+      const all = [...fields, ...(filter?.inputs ?? [])].flatMap((each) => each.identifier ?? []);
+      identifiersByIndex.set(definition, [...new Set(all)]);
+    }
+    return identifiersByIndex.get(definition)!;
   } catch {
     // `analyzeSafely` meets the same error, and reports it.
     return [];

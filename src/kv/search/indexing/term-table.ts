@@ -21,9 +21,10 @@ const ITEMS_PER_YIELD = 16 * 1024;
 /** Longer terms are compared by a native call. */
 const SHORT_TERM_BYTES = 64;
 
-/** In the sequence of words, these stand for an unused position and for the start of a field. */
-const GAP = 0xffff_ffff;
-const RESTART = 0xffff_fffe;
+/** In the sequence of words, this stands for the start of a field, and `RESTART + n` for `n` unused positions. */
+const RESTART = 0x2000_0000;
+/** What a term takes in the table's arrays. */
+const TERM_BYTES = 20;
 
 function withRoom(array: Uint32Array, length: number): Uint32Array {
   if (length <= array.length) return array;
@@ -141,13 +142,26 @@ export class TermTable {
 
   /** Counts a word at the next position, but adds no term. */
   skipWord(): void {
-    this.#sequence[this.#sequenceLength++] = GAP;
+    this.#skipPosition();
     this.#skippedCount++;
   }
 
   /** Leaves out a position, or with `isNewField` goes back to 0. Needs the room of one term. */
   startValue(isNewField: boolean): void {
-    this.#sequence[this.#sequenceLength++] = isNewField ? RESTART : GAP;
+    if (isNewField) this.#sequence[this.#sequenceLength++] = RESTART;
+    else this.#skipPosition();
+  }
+
+  /** The sequence is not empty, since it starts with a field. */
+  #skipPosition(): void {
+    if (this.#sequence[this.#sequenceLength - 1]! > RESTART)
+      this.#sequence[this.#sequenceLength - 1]!++;
+    else this.#sequence[this.#sequenceLength++] = RESTART + 1;
+  }
+
+  /** The memory of the contents, without the room to grow. */
+  get usedBytes(): number {
+    return this.#end + TERM_BYTES * this.size + 4 * this.#sequenceLength;
   }
 
   /** The number of calls of `addWord` and `skipWord`. */
@@ -175,12 +189,13 @@ export class TermTable {
     const { size } = this;
     const byteCount = this.#startOf(size);
     const numberCount = 3 * size + this.#positionCount;
-    const buffer = new ArrayBuffer(4 * numberCount + byteCount);
-    const termEnds = new Uint32Array(buffer, 0, size);
-    const frequencies = new Uint32Array(buffer, 4 * size, size);
-    const positionEnds = new Uint32Array(buffer, 8 * size, size);
-    const positions = new Uint32Array(buffer, 12 * size, this.#positionCount);
-    const termBytes = new Uint8Array(buffer, 4 * numberCount, byteCount);
+    // Node's pool of small buffers is aligned, and far cheaper than an `ArrayBuffer` for each document.
+    const { buffer, byteOffset } = Buffer.allocUnsafe(4 * numberCount + byteCount);
+    const termEnds = new Uint32Array(buffer, byteOffset, size);
+    const frequencies = new Uint32Array(buffer, byteOffset + 4 * size, size);
+    const positionEnds = new Uint32Array(buffer, byteOffset + 8 * size, size);
+    const positions = new Uint32Array(buffer, byteOffset + 12 * size, this.#positionCount);
+    const termBytes = new Uint8Array(buffer, byteOffset + 4 * numberCount, byteCount);
     this.#bytes.copy(termBytes, 0, 0, byteCount);
 
     // A counting sort. `positionEnds` first holds where each term's positions start.
@@ -193,8 +208,8 @@ export class TermTable {
     }
     for (let i = 0, position = 0; i < this.#sequenceLength; i++) {
       const term = this.#sequence[i]!;
-      if (term < RESTART) positions[positionEnds[term]!++] = position;
-      position = term === RESTART ? 0 : position + 1;
+      if (term < RESTART) positions[positionEnds[term]!++] = position++;
+      else position = term === RESTART ? 0 : position + term - RESTART;
       if ((i + 1) % ITEMS_PER_YIELD === 0) yield;
     }
     return { termBytes, termEnds, frequencies, positions, positionEnds };

@@ -7,16 +7,22 @@ import { ITEM_UNITS } from '../work.js';
 import { classOf, IN_WORD, normalize, PUNCTUATION, SPACE, SYMBOL } from './unicode.js';
 import { codePointAt, isAsciiSpace, sizeOf } from './utf8.js';
 
-/** A quick test that rules out most words that have none of some prefixes. It compares two bytes. */
+/** With more prefixes than this, `WordStarts` compares only two bytes. */
+const MAX_WHOLE_PREFIXES = 16;
+
+/** A quick test that rules out most words that have none of some prefixes. */
 export class WordStarts {
   /** Equal for two objects only if they accept the same words. */
   readonly id: string;
-  /** One bit for each pair of bytes. */
+  /** One bit for each pair of bytes with which a word may start. */
   readonly #pairs = new Uint8Array(8192);
+  readonly #prefixes: readonly ByteKey[] | null;
 
   constructor(prefixes: Iterable<ByteKey>) {
-    const starts = new Set(Array.from(prefixes, (prefix) => prefix.slice(0, 2)));
-    this.id = JSON.stringify([...starts]);
+    const all = [...new Set(prefixes)];
+    const starts = new Set(all.map((prefix) => prefix.slice(0, 2)));
+    this.#prefixes = all.length <= MAX_WHOLE_PREFIXES ? all : null;
+    this.id = JSON.stringify(this.#prefixes ?? [...starts]);
     for (const start of starts) {
       const [first, second] = [start.charCodeAt(0), start.charCodeAt(1)];
       if (start.length === 0) this.#pairs.fill(0xff);
@@ -25,24 +31,37 @@ export class WordStarts {
     }
   }
 
-  /** The word at `start` must have at least two bytes. */
-  mayInclude(text: ByteKey, start: number): boolean {
+  /** Tests the bytes with `start <= offset < end`, after which the word may go on. */
+  mayInclude(text: ByteKey, start: number, end: number): boolean {
+    if (end - start < 2) return true;
     const second = text.charCodeAt(start + 1);
-    return (this.#pairs[32 * text.charCodeAt(start) + (second >>> 3)]! & (1 << (second & 7))) !== 0;
+    const pairs = this.#pairs[32 * text.charCodeAt(start) + (second >>> 3)]!;
+    if ((pairs & (1 << (second & 7))) === 0) return false;
+    if (this.#prefixes === null) return true;
+    for (const prefix of this.#prefixes) {
+      let i = Math.min(prefix.length, end - start);
+      while (i > 0 && prefix.charCodeAt(i - 1) === text.charCodeAt(start + i - 1)) i--;
+      if (i === 0) return true;
+    }
+    return false;
   }
 }
 
 export class StopWords {
-  /** Of those with at least two bytes. */
-  readonly starts: WordStarts;
   /** The length of the longest. */
   readonly maxBytes: number;
+  readonly #starts: WordStarts;
   readonly #words: ReadonlySet<ByteKey>;
 
   constructor(words: readonly ByteKey[]) {
     this.#words = new Set(words.map((word) => normalize(word, 'words')));
-    this.starts = new WordStarts([...this.#words].filter((word) => word.length > 1));
+    this.#starts = new WordStarts([...this.#words].filter((word) => word.length > 1));
     this.maxBytes = Math.max(0, ...Array.from(this.#words, (word) => word.length));
+  }
+
+  /** See `WordStarts.mayInclude`. */
+  mayInclude(text: ByteKey, start: number, end: number): boolean {
+    return end - start <= this.maxBytes && this.#starts.mayInclude(text, start, end);
   }
 
   /** @param word - In the normal form `words`. */
@@ -70,6 +89,7 @@ export function stopWordsOf(schema: Schema): StopWords {
   return words;
 }
 
+const BLANK = 0x20;
 const BACKSLASH = 0x5c;
 /**
  * All of ASCII separates words, except letters, digits, `_` and `\`. Redis differs in that it deletes
@@ -115,6 +135,18 @@ export class WordSplitter {
   push(text: ByteKey): void {
     for (let offset = 0; offset < text.length; ) {
       const start = offset;
+      if (this.#state === 'between' && !this.#isEscaped) {
+        // A shortcut for the most common case: an ASCII word and a space.
+        let end = start;
+        while (end < text.length && IS_ASCII_IN_WORD[text.charCodeAt(end)] === 1) end++;
+        if (end > start && end < text.length && text.charCodeAt(end) === BLANK) {
+          this.#sink.append(text, start, end);
+          this.#sink.endWord(this.#gap);
+          this.#gap = 'space';
+          offset = end + 1;
+          continue;
+        }
+      }
       const code = codePointAt(text, offset);
       offset += sizeOf(code);
       const kind = code < 0x80 ? ASCII_CLASSES[code] : classOf(code);
@@ -185,5 +217,9 @@ export const STEM_UNITS = 4 * ITEM_UNITS;
 export const stemOf = (word: ByteKey): ByteKey =>
   word.length > MAX_STEMMED_BYTES || word.startsWith("'") ? word : stem(word);
 
-/** Returns what all words with this stem start with. A short stem can differ early, as `die` does from `dying`. */
-export const startOfStemmed = (stem: ByteKey): ByteKey => stem.slice(0, stem.length > 3 ? 2 : 1);
+/**
+ * Returns what all words with this stem start with. Porter2 replaces at most two bytes at the end, as in
+ * `die` for `dying`, or `possible` on the way from `possibility`.
+ */
+export const startOfStemmed = (stem: ByteKey): ByteKey =>
+  stem.slice(0, Math.max(1, stem.length - 2));

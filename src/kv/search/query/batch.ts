@@ -45,6 +45,11 @@ export class Batch implements Matches {
     return new Batch(this.context, this.run, docs, this.scores && pick(this.scores, positions));
   }
 
+  slice(start: number, end: number): Batch {
+    const scores = this.scores?.subarray(start, end) ?? null;
+    return new Batch(this.context, this.run, this.docs.subarray(start, end), scores);
+  }
+
   distances(name: ByteKey): Promise<Float64Array> {
     return this.#perform(this.distancesTo(this.vectorNamed(name)));
   }
@@ -96,9 +101,9 @@ export class Batch implements Matches {
   }
 
   /** @param field - NUMERIC or GEO. */
-  *firstNumbers(field: Field): Task<Numbers> {
+  *firstNumbers(field: Field, out?: Float64Array): Task<Numbers> {
     const { run, docs } = this;
-    const values = yield* firstNumbers(run, valueColumn(field), docs);
+    const values = yield* firstNumbers(run, valueColumn(field), docs, out);
     if (field.type !== 'NUMERIC' || run.blocks(remainderColumn(field)).length === 0)
       return { values, remainders: null };
     const remainders = yield* firstNumbers(run, remainderColumn(field), docs);

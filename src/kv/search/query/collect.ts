@@ -1,18 +1,24 @@
 /** Runs a query on one shard, a run at a time, and feeds a collector with the matches. */
 
 import type { ByteKey } from '../../../common/bytes.js';
-import { countBits, newBitmap, setBit } from '../../../storage/store/index/run/bitmap.js';
+import {
+  bitsOf,
+  countBits,
+  intersect,
+  isEmpty,
+  newBitmap,
+  setBit,
+} from '../../../storage/store/index/run/bitmap.js';
 import type { RunView } from '../../../storage/store/index/run/run-view.js';
 import type { Bitmap } from '../../../storage/store/index/run/types.js';
 import type { Field, Schema, Search, TextStatistics } from '../types.js';
 import { sortInSteps, Work } from '../work.js';
 import { Batch, type QueryContext } from './batch.js';
 import type { Collector } from './collector.js';
-import { DocList, intersect, isEmpty } from './doc-sets.js';
 import { compare } from './hits.js';
 import { nearestFirst } from './orders.js';
 import { type Plan, planQuery } from './plan.js';
-import { RunScores } from './scores.js';
+import { RunScores, SCORE_BYTES } from './scores.js';
 import { split } from './selection.js';
 import type { IndexSource, Needs } from './source.js';
 import { perform, type Task, wait } from './task.js';
@@ -22,6 +28,7 @@ import { TopMatches } from './top-matches.js';
 export type Selection = Pick<Search, 'query' | 'knn' | 'keys'>;
 
 const BATCH_DOCUMENTS = 4096;
+const MAX_CHEAP_MATCHES = 2048;
 const KEYS_PER_STEP = 32;
 const NO_STATISTICS: TextStatistics = { documents: 0, length: 0, documentsByTerm: [] };
 
@@ -68,6 +75,8 @@ async function scan<Result>(
     ? (given ?? (await perform(budget, countStatistics(plan, views))))
     : NO_STATISTICS;
   const sortedKeys = keys && (await budget.run(sortInSteps([...keys], compare)));
+  const bytesPerMatch = Uint32Array.BYTES_PER_ELEMENT + (collector.needsScores ? SCORE_BYTES : 0);
+  let matchCount = 0;
 
   function* matchesOf(view: RunView): Task<Batch | null> {
     const { run } = view;
@@ -76,24 +85,27 @@ async function scan<Result>(
     yield* plan.condition.filter(run, set);
     if (isEmpty(set)) return null;
     source.checkExpiry(run, set);
-    const matches = new DocList(set);
-    if (!collector.needsScores) return new Batch(context, run, matches.docs, null);
+    const docs = bitsOf(set);
+    matchCount += docs.length;
+    if (matchCount > MAX_CHEAP_MATCHES) budget.markBroad();
+    // A query that has lost its turn waits here, before it takes the memory for its scores.
+    yield;
+    budget.charge(bytesPerMatch * docs.length);
+    if (!collector.needsScores) return new Batch(context, run, docs, null);
     const { score } = plan.condition;
     if (score === undefined || schema.defaultScore === 0)
-      return new Batch(context, run, matches.docs, new Float64Array(matches.docs.length));
-    yield;
-    const scores = new RunScores(run, matches, statistics, work);
+      return new Batch(context, run, docs, new Float64Array(docs.length));
+    const scores = new RunScores(run, set, docs, statistics, work);
     yield* score(scores, set, schema.defaultScore);
-    return new Batch(context, run, matches.docs, scores.scores);
+    return new Batch(context, run, docs, scores.finish());
   }
 
   for (const view of views) {
     const all = view.liveCount === 0 ? null : await perform(budget, matchesOf(view));
-    for (let start = 0; all !== null && start < all.count; start += BATCH_DOCUMENTS) {
-      const end = start + BATCH_DOCUMENTS;
-      const scores = all.scores?.subarray(start, end) ?? null;
-      await collector.visit(new Batch(context, all.run, all.docs.subarray(start, end), scores));
-    }
+    if (all === null) continue;
+    for (let start = 0; start < all.count; start += BATCH_DOCUMENTS)
+      await collector.visit(all.slice(start, start + BATCH_DOCUMENTS));
+    budget.charge(-bytesPerMatch * all.count);
   }
   return collector.finish();
 }

@@ -13,6 +13,8 @@ import type { DocumentContent, Field, NumericField, TagField } from '../types.js
 export interface Budget {
   /** Counts memory, or frees it if `bytes` is negative. */
   charge(bytes: number): void;
+  /** Says that the query has many matches. It then lets cheap queries pass. */
+  markBroad(): void;
   /** Runs work in time slices. */
   run<T>(steps: Steps<T>): Promise<T>;
 }

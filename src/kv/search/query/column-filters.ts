@@ -3,7 +3,13 @@
  * documents that do not match from `docs`, and reads no block in which none is left.
  */
 
-import { bitsOf, clearBit, setBit } from '../../../storage/store/index/run/bitmap.js';
+import {
+  bitsOf,
+  clearBit,
+  listInto,
+  mayHaveAny,
+  setBit,
+} from '../../../storage/store/index/run/bitmap.js';
 import type { Run } from '../../../storage/store/index/run/run.js';
 import type { Bitmap, NumberBlock } from '../../../storage/store/index/run/types.js';
 import { distance, toPoint } from '../../encodings/geohash.js';
@@ -11,7 +17,6 @@ import { remainderColumn, valueColumn } from '../indexing/columns.js';
 import type { Query } from '../types.js';
 import { ITEM_UNITS, type Work } from '../work.js';
 import { numbersOf } from './column-values.js';
-import { listInto, mayHaveAny } from './doc-sets.js';
 import { type Task, wait } from './task.js';
 import { vectorDistances } from './vector-distance.js';
 

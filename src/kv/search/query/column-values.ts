@@ -28,9 +28,13 @@ export function* forEachBlock<Block extends BlockBounds>(
   }
 }
 
-/** Returns each document's first number, or NaN. */
-export function* firstNumbers(run: Run, column: number, docs: Uint32Array): Task<Float64Array> {
-  const out = new Float64Array(docs.length);
+/** Writes each document's first number to `out`, or NaN, and returns `out`. */
+export function* firstNumbers(
+  run: Run,
+  column: number,
+  docs: Uint32Array,
+  out: Float64Array = new Float64Array(docs.length),
+): Task<Float64Array> {
   yield* forEachBlock(
     docs,
     (doc) => run.numbers(column, doc),
@@ -89,26 +93,45 @@ export function firstOrdinal({ start, offsets, ordinals }: StringBlock, doc: num
 /** Returns all strings of the documents, with one dictionary for all of their blocks. */
 export function* allStrings(run: Run, column: number, docs: Uint32Array): Task<Strings> {
   const codes = new Map<ByteKey, number>();
-  const ordinals: number[] = [];
   const offsets = new Uint32Array(docs.length + 1);
+  let ordinals = new Uint32Array(docs.length);
   const addBlock = (block: StringBlock, from: number, to: number): undefined => {
-    const blockCodes = new Int32Array(block.dictionary.length).fill(-1);
-    for (let i = from; i < to; i++) {
-      const at = docs[i]! - block.start;
-      const end = block.offsets === null ? at + 1 : block.offsets[at + 1]!;
-      for (let value = block.offsets === null ? at : block.offsets[at]!; value < end; value++) {
-        const ordinal = block.ordinals[value]!;
-        if (ordinal === -1) continue;
-        if (blockCodes[ordinal] === -1) {
-          const text = block.dictionary[ordinal]!;
-          if (!codes.has(text)) codes.set(text, codes.size);
-          blockCodes[ordinal] = codes.get(text)!;
-        }
-        ordinals.push(blockCodes[ordinal]!);
-      }
-      offsets[i + 1] = ordinals.length;
+    const needed = offsets[from]! + (block.offsets === null ? to - from : block.ordinals.length);
+    if (needed > ordinals.length) {
+      const larger = new Uint32Array(2 * needed);
+      larger.set(ordinals);
+      ordinals = larger;
     }
+    copyStrings(block, docs, from, to, codes, { ordinals, offsets });
   };
   yield* forEachBlock(docs, (doc) => run.strings(column, doc), addBlock);
-  return { dictionary: [...codes.keys()], ordinals: new Uint32Array(ordinals), offsets };
+  return { dictionary: [...codes.keys()], ordinals: ordinals.subarray(0, offsets.at(-1)), offsets };
+}
+
+/** @param codes - The positions of the strings in the shared dictionary. It adds the new ones. */
+function copyStrings(
+  { start, dictionary, offsets, ordinals }: StringBlock,
+  docs: Uint32Array,
+  from: number,
+  to: number,
+  codes: Map<ByteKey, number>,
+  out: Omit<Strings, 'dictionary'>,
+): void {
+  const blockCodes = new Int32Array(dictionary.length).fill(-1);
+  let count = out.offsets[from]!;
+  for (let i = from; i < to; i++) {
+    const at = docs[i]! - start;
+    const end = offsets === null ? at + 1 : offsets[at + 1]!;
+    for (let value = offsets === null ? at : offsets[at]!; value < end; value++) {
+      const ordinal = ordinals[value]!;
+      if (ordinal === -1) continue;
+      if (blockCodes[ordinal] === -1) {
+        const code = codes.get(dictionary[ordinal]!) ?? codes.size;
+        if (code === codes.size) codes.set(dictionary[ordinal]!, code);
+        blockCodes[ordinal] = code;
+      }
+      out.ordinals[count++] = blockCodes[ordinal]!;
+    }
+    out.offsets[i + 1] = count;
+  }
 }

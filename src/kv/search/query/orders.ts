@@ -13,8 +13,8 @@ import type { Numbered, Refine } from './selection.js';
 import { type Task, waitFor } from './task.js';
 
 export interface MatchOrder {
-  /** Null if only the keys decide. */
-  readonly values: ((batch: Batch) => Task<Float64Array>) | null;
+  /** Null if only the keys decide. It may return `spare`, which has the length of the batch. */
+  readonly values: ((batch: Batch, spare: Float64Array) => Task<Float64Array>) | null;
   readonly refine: Refine | null;
 }
 
@@ -51,9 +51,10 @@ export const nearestFirst = (knn: VectorQuery): MatchOrder => ({
   refine: null,
 });
 
-function* byScore({ scores }: Batch): Task<Float64Array> {
+function* byScore({ scores }: Batch, spare: Float64Array): Task<Float64Array> {
   yield;
-  return directed(scores!.slice(), -1);
+  spare.set(scores!);
+  return directed(spare, -1);
 }
 
 /** Changes the values so that smaller ones come first. */
@@ -68,8 +69,8 @@ function directed(values: Float64Array, direction: Direction): Float64Array {
 /** Equal doubles can differ in their remainders, and an infinite one must precede a missing one. */
 function byNumber(field: Field, direction: Direction): MatchOrder {
   return {
-    *values(batch) {
-      return directed((yield* batch.firstNumbers(field)).values, direction);
+    *values(batch, spare) {
+      return directed((yield* batch.firstNumbers(field, spare)).values, direction);
     },
     *refine(ties, tiedValue) {
       if (Math.abs(tiedValue) <= Number.MAX_SAFE_INTEGER) return null;
@@ -91,8 +92,8 @@ function byNumber(field: Field, direction: Direction): MatchOrder {
  * by their leading bytes, by what the column has of them, and by the whole value in the document.
  */
 function byString(schema: Schema, field: Field, direction: Direction): MatchOrder {
-  function* values(batch: Batch): Task<Float64Array> {
-    const numbers = new Float64Array(batch.count).fill(NaN);
+  function* values(batch: Batch, spare: Float64Array): Task<Float64Array> {
+    const numbers = spare.fill(NaN);
     yield* forEachSortKey(schema, field, batch, 'cut', (text, position) => {
       let number = 0;
       for (let i = 0; i < LEADING_BYTES; i++) number = 256 * number + (text.charCodeAt(i) || 0);

@@ -7,6 +7,7 @@
  * During a bulk load of texts, the rest can be a megabyte, and every query would take as long as the
  * indexer does. Most of that time goes into stems and postings. So a query that finds many new texts
  * indexes only the words that it could match. Those runs serve only queries for similar words.
+ * If one document has very many such words, the query waits for the indexer instead of repeating its work.
  */
 
 import { LRUCache } from 'lru-cache';
@@ -14,6 +15,7 @@ import type { ByteKey } from '../../../common/bytes.js';
 import { type Clock, pollUntil } from '../../../common/clock.js';
 import { NameMap } from '../../../common/map-key.js';
 import { forEachInSteps, type Steps } from '../../../common/steps.js';
+import type { MemoryBudget } from '../../../memory/budget.js';
 import { totalBytes } from '../../../storage/store/encoding/records.js';
 import type { IndexView, PendingKey } from '../../../storage/store/index/index-view.js';
 import { analysisMemory, memoryRun } from '../../../storage/store/index/run/builder.js';
@@ -22,6 +24,7 @@ import type { AnalysisResult, AnalyzedDocument } from '../../../storage/store/in
 import { INDEX_CHANGED } from '../../../storage/store/index/segment.js';
 import type { IndexDefinition, StoredDocument } from '../../../storage/store/index/types.js';
 import type { KeyMeta } from '../../../storage/store/types.js';
+import { LEFT_TO_INDEXER } from '../indexing/analyze.js';
 import { analyzeStored } from '../indexing/stored-content.js';
 import { WordStarts } from '../language/words.js';
 import { sortInSteps } from '../work.js';
@@ -65,8 +68,14 @@ export class PendingCache {
   readonly #clock: Clock;
   readonly #building = new Set<string>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, memory: MemoryBudget) {
     this.#clock = clock;
+    memory.meter('indexing', () => this.runs.calculatedSize);
+  }
+
+  /** Deletes the runs whose names start with `prefix`. */
+  clear(prefix: string): void {
+    for (const name of [...this.runs.keys()]) if (name.startsWith(prefix)) this.runs.delete(name);
   }
 
   /**
@@ -99,12 +108,12 @@ export async function pendingRuns(
   budget: Budget,
   cache: PendingCache,
 ): Promise<RunView[]> {
-  const ordinals = Array.from(fields, ({ ordinal }) => ordinal).sort();
-  const sharedName = `${definition.id} ${view.buckets.first} ${ordinals}`;
+  const shardName = `${definition.id} ${view.buckets.first} `;
   if (view.pending.size === 0) {
-    cache.runs.delete(sharedName);
+    cache.clear(shardName);
     return [];
   }
+  const sharedName = shardName + Array.from(fields, ({ ordinal }) => ordinal).sort();
   const views: RunView[] = [];
   let bytes = 0;
   const add = (run: MemoryRun, outdated: readonly number[] = []): MemoryRun => {
@@ -219,6 +228,7 @@ export async function buildRuns(
     const meta = view.pending.get(key)?.meta ?? document.meta;
     if (steps === null || view.isCleared(bucket, meta.revision)) return;
     const analysis = yield* steps;
+    if (analysis === LEFT_TO_INDEXER) throw INDEX_CHANGED;
     const size = analysisMemory(analysis) + key.length;
     budget.charge(size);
     bytes += size;

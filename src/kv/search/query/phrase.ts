@@ -1,13 +1,18 @@
 /** Finds the documents in which some words follow each other. */
 
 import type { ByteKey } from '../../../common/bytes.js';
-import { bitsOf, clearBit, newBitmap } from '../../../storage/store/index/run/bitmap.js';
+import {
+  bitsOf,
+  clearBit,
+  intersect,
+  isEmpty,
+  newBitmap,
+} from '../../../storage/store/index/run/bitmap.js';
 import type { PositionReader } from '../../../storage/store/index/run/byte-cursor.js';
 import type { Run } from '../../../storage/store/index/run/run.js';
 import type { Bitmap, TermEntry } from '../../../storage/store/index/run/types.js';
 import { ITEM_UNITS, type Work } from '../work.js';
 import type { Budget } from './collector.js';
-import { intersect, isEmpty } from './doc-sets.js';
 import { type Task, wait } from './task.js';
 
 /** A decoded posting has a document and a frequency. */

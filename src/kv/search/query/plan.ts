@@ -2,7 +2,7 @@
 
 import type { ByteKey } from '../../../common/bytes.js';
 import type { Steps } from '../../../common/steps.js';
-import { newBitmap } from '../../../storage/store/index/run/bitmap.js';
+import { intersect, isEmpty, subtract, unite } from '../../../storage/store/index/run/bitmap.js';
 import type { Run } from '../../../storage/store/index/run/run.js';
 import type { Bitmap } from '../../../storage/store/index/run/types.js';
 import { presentTerm, stemTerm, tagTerm, wordTerm } from '../indexing/terms.js';
@@ -12,7 +12,6 @@ import type { Field, Pattern, Query, TextField, VectorQuery } from '../types.js'
 import { ITEM_UNITS, type Work } from '../work.js';
 import type { Budget } from './collector.js';
 import { filterGeo, filterNumeric, filterVectorRange } from './column-filters.js';
-import { intersect, isEmpty, subtract, unite } from './doc-sets.js';
 import { compilePattern } from './patterns.js';
 import { filterPhrase } from './phrase.js';
 import type { RunScores } from './scores.js';
@@ -242,8 +241,8 @@ class Planner {
 const withAnyTerm = (sets: readonly TermSet[], cost: number = COST.term): Condition => ({
   cost,
   *filter(run, docs) {
-    const found = newBitmap(run.size);
-    for (const set of sets) unite(found, yield* set.documents(run));
+    let found = yield* sets[0]!.documents(run);
+    for (const set of sets.slice(1)) found = unite(found.slice(), yield* set.documents(run));
     intersect(docs, found);
   },
 });

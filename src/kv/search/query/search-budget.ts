@@ -20,6 +20,7 @@ export interface Turns {
   /** Reports the duration of a step. */
   charge(ms: number): void;
   shorten(deadline: number, error: RkvError): void;
+  markBroad(): void;
 }
 
 /** Its methods throw once the search must stop. The search must then free what it holds, and rethrow. */
@@ -44,6 +45,10 @@ export class SearchBudget {
       this.#turns.charge(this.#clock.monotonic() - startedAt);
       if (step.done) return step.value;
     }
+  }
+
+  markBroad(): void {
+    this.#turns.markBroad();
   }
 
   /** Ends the search with `error` after `ms`, unless its deadline is earlier. */

@@ -6,6 +6,8 @@
  * document wait for all sixteen, and the cost of a query is not known in advance. Therefore:
  *
  * 1. Every query starts at the first level, and sinks to the next whenever it has used its level's time.
+ *    A query with many matches skips the first two. A lookup that was preempted on a busy machine then
+ *    sinks to a level that is still empty, and not behind a thousand broad queries.
  * 2. Each level gets one time slice per event-loop iteration. That bounds the time that searching takes
  *    from Raft and other clients, however many queries there are.
  * 3. Within a level, each user has a **lane**. The lanes take turns, and the oldest query of a lane that
@@ -32,6 +34,8 @@ import { SearchBudget, type Turns } from './search-budget.js';
 
 /** A query leaves each level once it has run for this long in total. */
 const LEVEL_ENDS_MS = [1.5, 4, 12, 100, Infinity];
+/** Where a query with many matches goes at once. */
+const BROAD_LEVEL = 2;
 /** Each part has this much time for free, so that a cheap query stays cheap on many shards. */
 const FREE_MS_PER_PART = 0.2;
 /** A longer step has probably met a garbage collection, which must not make a cheap query sink. */
@@ -137,8 +141,8 @@ function wake({ waiters }: Query): void {
 }
 
 export class SearchScheduler {
+  readonly memory: MemoryBudget;
   readonly #clock: Clock;
-  readonly #memory: MemoryBudget;
   readonly #levels: readonly Level[] = LEVEL_ENDS_MS.map((endMs, index) => ({
     endMs,
     sliceMs: index === 0 ? SLICE_MS.cheapSearches : SLICE_MS.search,
@@ -158,7 +162,7 @@ export class SearchScheduler {
 
   constructor(clock: Clock, memory: MemoryBudget) {
     this.#clock = clock;
-    this.#memory = memory;
+    this.memory = memory;
     this.#queries = new WaitQueue(clock, REVIEW_INTERVAL_MS, (now) => this.#review(now));
   }
 
@@ -237,6 +241,9 @@ export class SearchScheduler {
       mayRun: () => this.#mayRun(query),
       next: () => this.#nextTurn(query),
       charge: (ms) => this.#charge(query, ms),
+      markBroad: () => {
+        if (query.levelIndex < BROAD_LEVEL && query.error === null) this.#sink(query, BROAD_LEVEL);
+      },
       shorten(deadline, error) {
         if (deadline < query.deadline) [query.deadline, query.timeoutError] = [deadline, error];
       },
@@ -244,7 +251,7 @@ export class SearchScheduler {
     for (;;) {
       while (query.error === null && !query.isOpen) await waitFor(query);
       if (this.#skipLevels(query)) continue;
-      const budget = new SearchBudget(this.#clock, this.#memory, turns);
+      const budget = new SearchBudget(this.#clock, this.memory, turns);
       try {
         if (!this.#mayRun(query)) await budget.checkpoint();
         return await search(budget);

@@ -53,7 +53,7 @@ export function* split(ranking: Ranking, n: number): Task<[first: Ranking, rest:
   ];
 }
 
-export const selectFrom = (item: Numbered, positions: ArrayLike<number>): Numbered =>
+const selectFrom = (item: Numbered, positions: ArrayLike<number>): Numbered =>
   positions.length === item.batch.count
     ? item
     : { batch: item.batch.select(positions), values: pick(item.values, positions) };

@@ -2,14 +2,14 @@
 
 import type { Run } from '../../../storage/store/index/run/run.js';
 import type { Field } from '../types.js';
-import type { Batch } from './batch.js';
+import { type Batch, pick } from './batch.js';
 import type { Budget, Collector } from './collector.js';
 import type { MatchOrder } from './orders.js';
-import { type Numbered, type Ranking, selectFrom, split } from './selection.js';
+import { type Numbered, type Ranking, split } from './selection.js';
 import { perform, type Task } from './task.js';
 
 /** It gathers `k` more matches, within these bounds, before it selects the first `k` again. */
-const MIN_SURPLUS = 512;
+const MIN_SURPLUS = 128;
 const MAX_SURPLUS = 128 * 1024;
 /** A document number, a value and a score. */
 const MATCH_BYTES = 20;
@@ -30,6 +30,7 @@ export class TopMatches implements Collector<Top, Batch> {
   #total = 0;
   #items: Numbered[] = [];
   #count = 0;
+  #spare = new Float64Array(0);
   /** A match with a greater value cannot be among the first `k`. */
   #threshold = Infinity;
   /** How many matches of the latest run have been visited. */
@@ -51,6 +52,16 @@ export class TopMatches implements Collector<Top, Batch> {
   }
 
   async visit(batch: Batch): Promise<void> {
+    // Selecting costs far more per match than comparing with the threshold. So a few matches set that first.
+    const few = this.#k + MIN_SURPLUS;
+    if (this.#threshold === Infinity && batch.count > 2 * few) {
+      await this.#visit(batch.slice(0, few));
+      return this.#visit(batch.slice(few, batch.count));
+    }
+    return this.#visit(batch);
+  }
+
+  async #visit(batch: Batch): Promise<void> {
     this.#total += batch.count;
     if (this.#run?.run !== batch.run) this.#run = { run: batch.run, count: 0 };
     // If the keys decide, only the first `k` documents of a run can be among the first `k` of all.
@@ -69,14 +80,16 @@ export class TopMatches implements Collector<Top, Batch> {
 
   *#add(batch: Batch, wanted: number): Task {
     const k = this.#k;
-    const { values: valuesOf } = this.#order;
+    const { values: valuesOf, refine } = this.#order;
+    if (this.#spare.length < batch.count) this.#spare = new Float64Array(batch.count);
     const values = valuesOf
-      ? yield* valuesOf(batch)
+      ? yield* valuesOf(batch, this.#spare.subarray(0, batch.count))
       : new Float64Array(Math.min(wanted, batch.count));
     if (this.#skipsNaN) this.#total -= values.reduce((sum, each) => sum + +Number.isNaN(each), 0);
-    const positions = positionsUpTo(values, this.#threshold);
+    // A batch is in the order of its keys. If they break the ties, only the first `k` ties matter.
+    const positions = positionsUpTo(values, this.#threshold, refine === null ? k : values.length);
     if (positions.length === 0 || k === 0) return;
-    this.#items.push(selectFrom({ batch, values }, positions));
+    this.#items.push({ batch: batch.select(positions), values: pick(values, positions) });
     this.#setCount(this.#count + positions.length);
     if (this.#count < k + Math.min(Math.max(k, MIN_SURPLUS), MAX_SURPLUS)) return;
 
@@ -96,8 +109,11 @@ export class TopMatches implements Collector<Top, Batch> {
   }
 }
 
-function positionsUpTo(values: Float64Array, threshold: number): number[] {
+function positionsUpTo(values: Float64Array, threshold: number, maxTies: number): number[] {
   const positions: number[] = [];
-  for (let i = 0; i < values.length; i++) if (values[i]! <= threshold) positions.push(i);
+  for (let i = 0, ties = 0; i < values.length; i++) {
+    const value = values[i]!;
+    if (value <= threshold && (value < threshold || ties++ < maxTies)) positions.push(i);
+  }
   return positions;
 }

@@ -11,7 +11,7 @@ import { maxKey, minEnd } from '../../../api/key-range.js';
 import { asBuffer, type ByteKey } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
 import { NameMap } from '../../../common/map-key.js';
-import { Slicer, type Steps } from '../../../common/steps.js';
+import { SLICE_MS, Slicer, type Steps } from '../../../common/steps.js';
 import { readFirstPage } from '../../engine/ordered-store.js';
 import { reportCorruption } from '../context.js';
 import { DATA_KEY_HEADER_BYTES, dataKey } from '../encoding/keys.js';
@@ -72,7 +72,6 @@ export class DocumentIndexer {
   /** Estimates what the running step holds, in bytes. */
   memoryBytes = 0;
   readonly #context: DocumentContext;
-  readonly #sliceMs: number;
   readonly #slicer: Slicer;
   /** Reads the latest pages. A view would serve them only one at a time. */
   readonly #livePages: PageView;
@@ -80,11 +79,9 @@ export class DocumentIndexer {
   /** Marks of documents for which the disk had no room. They stay pending. */
   readonly #needSpace = new WeakSet<Mark>();
 
-  /** @param sliceMs - How long a step may hold the event loop at a time. */
-  constructor(context: DocumentContext, sliceMs: number) {
+  constructor(context: DocumentContext) {
     this.#context = context;
-    this.#sliceMs = sliceMs;
-    this.#slicer = new Slicer(context.clock, sliceMs);
+    this.#slicer = new Slicer(context.clock, SLICE_MS.indexing);
     this.#livePages = {
       snapshot: new ReadBatcher(context.store),
       fail() {
@@ -244,7 +241,7 @@ export class DocumentIndexer {
     return segment.locator.locate(
       segment.runs,
       keys,
-      timeSliced(this.#context.clock, this.#sliceMs),
+      timeSliced(this.#context.clock, SLICE_MS.indexing),
     );
   }
 

@@ -37,9 +37,9 @@ import { type DocumentContext, DocumentIndexer } from './document-indexer.js';
 import { decodeMarker, keyAfter, openRecord, SegmentKeys, sealRecord } from './encoding.js';
 import { NEW_PROGRESS, type Progress, sealManifest } from './manifest.js';
 import { Merges } from './merges.js';
-import { setBit } from './run/bitmap.js';
+import { unite } from './run/bitmap.js';
 import { timeSliced } from './run/checkpoint.js';
-import { SYSTEM_COLUMNS } from './run/types.js';
+import { documentsIn } from './run/run-view.js';
 import { listSegments, Segment, type SegmentContext } from './segment.js';
 import { SegmentBatch } from './segment-batch.js';
 import type { SegmentTable } from './segment-table.js';
@@ -81,8 +81,7 @@ export class Indexer {
   isEnabled = true;
   readonly #context: IndexerContext;
   readonly #table: SegmentTable;
-  readonly #markIndexer: DocumentIndexer;
-  readonly #backfillIndexer: DocumentIndexer;
+  readonly #documents: DocumentIndexer;
   readonly #merges: Merges;
   readonly #onStep: () => void;
   #isRunning = false;
@@ -102,17 +101,14 @@ export class Indexer {
   constructor(context: IndexerContext, table: SegmentTable, onStep: () => void) {
     this.#context = context;
     this.#table = table;
-    this.#markIndexer = new DocumentIndexer(context, SLICE_MS.indexing);
-    this.#backfillIndexer = new DocumentIndexer(context, SLICE_MS.backfill);
+    this.#documents = new DocumentIndexer(context);
     this.#merges = new Merges(context);
     this.#onStep = onStep;
   }
 
   /** Estimates what the running step and the merges hold, in bytes. */
   get memoryBytes(): number {
-    return (
-      this.#markIndexer.memoryBytes + this.#backfillIndexer.memoryBytes + this.#merges.memoryBytes
-    );
+    return this.#documents.memoryBytes + this.#merges.memoryBytes;
   }
 
   /** Call after any change to the definitions, the replicas or the marks. */
@@ -184,8 +180,7 @@ export class Indexer {
       this.#retryAt.set(nameOf(job), clock.monotonic() + RETRY_MS);
       return false;
     } finally {
-      this.#markIndexer.memoryBytes = 0;
-      this.#backfillIndexer.memoryBytes = 0;
+      this.#documents.memoryBytes = 0;
     }
   }
 
@@ -333,7 +328,7 @@ export class Indexer {
     const hasLoaded = segment.unloaded !== null && this.#table.hasRoomForMark(segment, '');
     if (hasLoaded) await this.#loadMarks(segment);
     if (!this.#admitsRuns(segment)) return hasLoaded;
-    return (await this.#markIndexer.indexMarked(segment, this.#table.writtenFlush)) || hasLoaded;
+    return (await this.#documents.indexMarked(segment, this.#table.writtenFlush)) || hasLoaded;
   }
 
   #admitsRuns(segment: Segment): boolean {
@@ -370,7 +365,7 @@ export class Indexer {
    */
   async #backfill(segment: Segment): Promise<boolean> {
     if (!this.#context.disk.hasAmpleSpace || !this.#admitsRuns(segment)) return false;
-    return this.#backfillIndexer.backfill(segment);
+    return this.#documents.backfill(segment);
   }
 
   /** Deletes the markers of the first buckets that are `clearing`, and then their documents. */
@@ -381,15 +376,8 @@ export class Indexer {
     if (!(await this.#sweep(segment.keys, segment.keys.markers({ first, last })))) return true;
     const batch = new SegmentBatch(this.#context, segment);
     const checkpoint = timeSliced(this.#context.clock, SLICE_MS.indexing);
-    for (const { stored } of segment.runs) {
-      for (const { start } of stored.run.blocks(SYSTEM_COLUMNS.bucket)) {
-        const { values } = await stored.run.numbers(SYSTEM_COLUMNS.bucket, start);
-        const deleted = batch.deleted(stored);
-        for (let i = 0; i < values.length; i++)
-          if (first <= values[i]! && values[i]! <= last) setBit(deleted, start + i);
-        await checkpoint();
-      }
-    }
+    for (const { stored } of segment.runs)
+      unite(batch.deleted(stored), await documentsIn(stored.run, { first, last }, checkpoint));
     for (let bucket = first; bucket <= last; bucket++) batch.forgetBucket(bucket);
     await batch.write();
     this.#needsReconcile = true;

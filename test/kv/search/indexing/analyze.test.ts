@@ -6,10 +6,15 @@ import { JsonNode, UNMETERED } from '../../../../src/kv/json/node.js';
 import { parseJson } from '../../../../src/kv/json/parse.js';
 import { parsePath } from '../../../../src/kv/json/path.js';
 import { select } from '../../../../src/kv/json/select.js';
-import { analyze } from '../../../../src/kv/search/indexing/analyze.js';
+import { analyze, LEFT_TO_INDEXER } from '../../../../src/kv/search/indexing/analyze.js';
 import { sortKeyOf } from '../../../../src/kv/search/indexing/columns.js';
 import { JsonScanner } from '../../../../src/kv/search/indexing/json-values.js';
-import { splitWords } from '../../../../src/kv/search/language/words.js';
+import {
+  splitWords,
+  startOfStemmed,
+  stemOf,
+  WordStarts,
+} from '../../../../src/kv/search/language/words.js';
 import type { DocumentContent } from '../../../../src/kv/search/types.js';
 import { Work } from '../../../../src/kv/search/work.js';
 import type { Analysis, AnalysisResult } from '../../../../src/storage/store/index/run/types.js';
@@ -313,5 +318,29 @@ describe('JsonScanner', () => {
       }),
       { numRuns: 200 },
     );
+  });
+});
+
+describe('an analysis for the words of a query', () => {
+  it('knows how every word with a given stem starts', () => {
+    const starts = 'd l t sk ug id ear new gener hop a e y Ã© possi'.split(' ');
+    const endings =
+      'y ie ies ied ying ing ed eed edly ly s ss bility bly ency ational ization ator alism iveness fulness ousli logy icate at bl iz'.split(
+        ' ',
+      );
+    for (const start of starts)
+      for (const first of endings)
+        for (const word of ['', ...endings].map((second) => start + first + second))
+          if (!word.startsWith(startOfStemmed(stemOf(word)))) expect.fail(word);
+  });
+
+  it('gives up on a text with very many of them, but not on one with very many others', () => {
+    const text = Array.from({ length: 140_000 }, (_, i) => `word${i}`).join(' ');
+    const schema = schemaFrom('SCHEMA f TEXT NOSTEM');
+    const forPrefix = (prefix: string) =>
+      runToEnd(analyze(schema, 'key', hash({ f: text }), null, new WordStarts([prefix])));
+    expect(forPrefix('word')).toBe(LEFT_TO_INDEXER);
+    const entries = entriesOf(succeeded(forPrefix('word139999')));
+    expect(entries.at(-1)).toEqual(['\0\0word139999', 1, [139_999]]);
   });
 });

@@ -4,6 +4,7 @@ import { sleep } from '../../../../src/common/clock.js';
 import type { RkvError } from '../../../../src/common/errors.js';
 import { SLICE_MS, type Steps } from '../../../../src/common/steps.js';
 import type { MonoMs } from '../../../../src/common/time.js';
+import type { SearchBudget } from '../../../../src/kv/search/query/search-budget.js';
 import {
   SearchScheduler,
   type SearchTicket,
@@ -91,6 +92,16 @@ describe('the queries of a node', () => {
     await until(1000);
     expect((await search(1)).ms).toBeLessThanOrEqual(ITERATION_MS);
     await broad;
+  });
+
+  it('let a slow lookup pass those that have many matches', async () => {
+    const { scheduler, search } = setup();
+    const neverEnding = async (budget: SearchBudget): Promise<void> => {
+      budget.markBroad();
+      await new Promise(() => undefined);
+    };
+    for (let i = 0; i < 100; i++) void scheduler.run(TICKET, neverEnding);
+    expect(await search(3)).toEqual({ outcome: 'ok', ms: 3 });
   });
 
   it('let a broad one pass a very long one', async () => {

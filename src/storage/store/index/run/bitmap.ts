@@ -1,6 +1,6 @@
-/** Sets of document numbers. */
+/** Sets of one run's documents. */
 
-import type { Bitmap } from './types.js';
+import type { Bitmap, BlockBounds } from './types.js';
 
 export const newBitmap = (size: number): Bitmap => new Uint32Array((size + 31) >>> 5);
 
@@ -22,30 +22,59 @@ export function clearBit(bitmap: Bitmap, doc: number): void {
 }
 
 /** @see Hacker's Delight, section 5-1 */
+export function countWord(word: number): number {
+  const pairs = (word - ((word >>> 1) & 0x5555_5555)) | 0;
+  const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
+  return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
+}
+
 export function countBits(bitmap: Bitmap): number {
   let count = 0;
-  for (let i = 0; i < bitmap.length; i++) {
-    let word = bitmap[i]! | 0;
-    word -= (word >>> 1) & 0x5555_5555;
-    word = (word & 0x3333_3333) + ((word >>> 2) & 0x3333_3333);
-    count += Math.imul((word + (word >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
-  }
+  for (let i = 0; i < bitmap.length; i++) count += countWord(bitmap[i]! | 0);
   return count;
 }
 
+export const isEmpty = (docs: Bitmap): boolean => !hasAnyInWords(docs, 0, docs.length);
+
+/** May also return true for a document just outside the block. */
+export const mayHaveAny = (docs: Bitmap, { start, end }: BlockBounds): boolean =>
+  hasAnyInWords(docs, start >>> 5, (end + 31) >>> 5);
+
+function hasAnyInWords(docs: Bitmap, from: number, to: number): boolean {
+  for (let i = from; i < to; i++) if (docs[i] !== 0) return true;
+  return false;
+}
+
 /** Lists the members in ascending order. */
-export function bitsOf(bitmap: Bitmap): Uint32Array {
-  const docs = new Uint32Array(countBits(bitmap));
-  for (let i = 0, count = 0; count < docs.length; i++) {
-    for (let word = bitmap[i]! | 0; word !== 0; word &= word - 1)
-      docs[count++] = 32 * i + 31 - Math.clz32(word & -word);
+export const bitsOf = (docs: Bitmap): Uint32Array =>
+  listInto(new Uint32Array(countBits(docs)), docs, { start: 0, end: 32 * docs.length });
+
+/** Writes the documents of a block to `out`, in order, and returns the part of `out` that they fill. */
+export function listInto(out: Uint32Array, docs: Bitmap, { start, end }: BlockBounds): Uint32Array {
+  let count = 0;
+  for (let base = start & ~31; base < end; base += 32) {
+    let word = docs[base >>> 5]! | 0;
+    if (base < start) word &= -1 << (start - base);
+    if (end - base < 32) word &= ~(-1 << (end - base));
+    for (; word !== 0; word &= word - 1) out[count++] = base + 31 - Math.clz32(word & -word);
   }
+  return out.subarray(0, count);
+}
+
+/** Changes and returns `docs`, like `unite` and `subtract`. */
+export function intersect(docs: Bitmap, other: Bitmap): Bitmap {
+  for (let i = 0; i < docs.length; i++) docs[i]! &= other[i]!;
   return docs;
 }
 
-/** Returns the members of `bitmap` that are not in `removed`. */
-export function difference(bitmap: Bitmap, removed: Bitmap): Bitmap {
-  const rest = new Uint32Array(bitmap.length);
-  for (let i = 0; i < rest.length; i++) rest[i] = bitmap[i]! & ~removed[i]!;
-  return rest;
+export function unite(docs: Bitmap, other: Bitmap): Bitmap {
+  for (let i = 0; i < docs.length; i++) docs[i]! |= other[i]!;
+  return docs;
 }
+
+export function subtract(docs: Bitmap, other: Bitmap): Bitmap {
+  for (let i = 0; i < docs.length; i++) docs[i]! &= ~other[i]!;
+  return docs;
+}
+
+export const difference = (docs: Bitmap, other: Bitmap): Bitmap => subtract(docs.slice(), other);

@@ -176,19 +176,24 @@ function* writeSystemColumns(writer: RunWriter, documents: readonly AnalyzedDocu
 function* writeColumns(writer: RunWriter, analyses: readonly (Analysis | null)[]): Steps {
   const columns = new Map<number, (ColumnValues | undefined)[]>();
   let work = 0;
-  for (const [doc, analysis] of analyses.entries()) {
-    for (const values of analysis?.columns ?? []) {
-      if (!columns.has(values.column)) columns.set(values.column, new Array(analyses.length));
+  for (let doc = 0; doc < analyses.length; doc++) {
+    for (const values of analyses[doc]?.columns ?? []) {
+      if (!columns.has(values.column))
+        columns.set(
+          values.column,
+          analyses.map(() => undefined),
+        );
       columns.get(values.column)![doc] = values;
-      if (++work % ITEMS_PER_STEP === 0) yield;
     }
+    if (++work % ITEMS_PER_STEP === 0) yield;
   }
   for (const [number, byDocument] of columns) {
     const column = writer.startColumn(number, byDocument.find(Boolean)!.kind);
     for (const values of byDocument) {
       if (values?.kind === 'blob') column.setBlob(values.bytes);
       else if (values !== undefined) {
-        for (const value of values.values) {
+        for (let i = 0; i < values.values.length; i++) {
+          const value = values.values[i]!;
           if (typeof value === 'number') column.addNumber(value);
           else column.addString(value);
           if (++work % ITEMS_PER_STEP === 0) yield;

@@ -58,7 +58,8 @@ export class ByteCursor {
   }
 
   #append(parts: Uint8Array[], page: Uint8Array): void {
-    const part = page.subarray(this.#loadedEnd % this.#pageBytes);
+    const start = this.#loadedEnd % this.#pageBytes;
+    const part = page.subarray(start, start + this.#end - this.#loadedEnd);
     parts.push(part);
     this.#loadedEnd += part.length;
   }
@@ -66,6 +67,7 @@ export class ByteCursor {
   varint(): number {
     const { buffer } = this;
     let byte = buffer[this.offset++]!;
+    if (byte < 0x80) return byte;
     let value = byte & 0x7f;
     for (let shift = 7; byte >= 0x80; shift += 7) {
       byte = buffer[this.offset++]!;

@@ -2,10 +2,49 @@
 
 import type { ByteKey } from '../../../../common/bytes.js';
 import { type BucketRange, contains } from '../../../../shard/descriptor.js';
-import { bitsOf, countBits, difference, newBitmap, setBit } from './bitmap.js';
+import {
+  bitsOf,
+  countBits,
+  difference,
+  fullBitmap,
+  hasBit,
+  newBitmap,
+  setBit,
+  unite,
+} from './bitmap.js';
 import type { Checkpoint } from './checkpoint.js';
 import type { Run } from './run.js';
 import { type Bitmap, type NumberBlock, SYSTEM_COLUMNS } from './types.js';
+
+/** Returns the documents in some buckets, including deleted ones. */
+export async function documentsIn(
+  run: Run,
+  buckets: BucketRange,
+  checkpoint: Checkpoint,
+): Promise<Bitmap> {
+  const blocks = run.blocks(SYSTEM_COLUMNS.bucket);
+  if (blocks.every(({ min, max }) => contains(buckets, min) && contains(buckets, max)))
+    return fullBitmap(run.size);
+  const docs = newBitmap(run.size);
+  for (const { start } of blocks) {
+    const { values } = await run.numbers(SYSTEM_COLUMNS.bucket, start);
+    for (let i = 0; i < values.length; i++)
+      if (contains(buckets, values[i]!)) setBit(docs, start + i);
+    await checkpoint();
+  }
+  return docs;
+}
+
+/** Adds the present documents that have a length to `live`, and returns the sum of their lengths. */
+function addLive({ start, values }: NumberBlock, present: Bitmap, live: Bitmap): number {
+  let sum = 0;
+  for (let i = 0; i < values.length; i++) {
+    if (!(values[i]! >= 0 && hasBit(present, start + i))) continue;
+    setBit(live, start + i);
+    sum += values[i]!;
+  }
+  return sum;
+}
 
 /** Immutable, like its bitmaps. */
 export class RunView {
@@ -37,23 +76,18 @@ export class RunView {
 
   /** Reads which documents of a run lie in some buckets. */
   static async of(run: Run, buckets: BucketRange, checkpoint: Checkpoint): Promise<RunView> {
-    const present = newBitmap(run.size);
+    const present = await documentsIn(run, buckets, checkpoint);
     const live = newBitmap(run.size);
     const failed = newBitmap(run.size);
     let totalLength = 0;
-    for (let doc = 0; doc < run.size; ) {
-      const bucketBlock = await run.numbers(SYSTEM_COLUMNS.bucket, doc);
-      const lengthBlock = await run.numbers(SYSTEM_COLUMNS.length, doc);
-      const failures = await run.strings(SYSTEM_COLUMNS.failure, doc);
-      for (const end = Math.min(bucketBlock.end, lengthBlock.end, failures.end); doc < end; doc++) {
-        if (!contains(buckets, bucketBlock.values[doc - bucketBlock.start]!)) continue;
-        setBit(present, doc);
-        const length = lengthBlock.values[doc - lengthBlock.start]!;
-        if (length >= 0) {
-          setBit(live, doc);
-          totalLength += length;
-        } else if (failures.ordinals[doc - failures.start]! >= 0) setBit(failed, doc);
-      }
+    for (const { start } of run.blocks(SYSTEM_COLUMNS.length)) {
+      totalLength += addLive(await run.numbers(SYSTEM_COLUMNS.length, start), present, live);
+      await checkpoint();
+    }
+    for (const { start } of run.blocks(SYSTEM_COLUMNS.failure)) {
+      const { ordinals } = await run.strings(SYSTEM_COLUMNS.failure, start);
+      for (let i = 0; i < ordinals.length; i++)
+        if (ordinals[i]! >= 0 && hasBit(present, start + i)) setBit(failed, start + i);
       await checkpoint();
     }
     const view = new RunView(run, present, live, failed);
@@ -80,7 +114,7 @@ export class RunView {
   /** @param other - A view of the same run. */
   unitedWith(other: RunView): RunView {
     const union = (name: 'present' | 'live' | 'failed'): Bitmap =>
-      this[name].map((word, i) => word | other[name][i]!);
+      unite(this[name].slice(), other[name]);
     return new RunView(this.run, union('present'), union('live'), union('failed'));
   }
 

@@ -3,6 +3,7 @@
 import { partitionPoint } from '../../../../common/binary-search.js';
 import { type ByteKey, EMPTY_BYTES } from '../../../../common/bytes.js';
 import type { Revision } from '../../../../shard/ids.js';
+import { setBit } from './bitmap.js';
 import {
   type DecodedBlock,
   decodeBlobs,
@@ -54,6 +55,12 @@ const ABSENT_DOCUMENTS = DEFAULT_BLOCK_LIMITS.columnDocuments;
 const NO_NUMBERS = new Float64Array(ABSENT_DOCUMENTS).fill(Number.NaN);
 const NO_ORDINALS = new Int32Array(ABSENT_DOCUMENTS).fill(-1);
 const NO_OFFSETS = new Uint32Array(ABSENT_DOCUMENTS + 1);
+
+const CHUNK_POSTINGS = 1024;
+const CHUNK: Postings = {
+  docs: new Uint32Array(CHUNK_POSTINGS),
+  frequencies: new Uint32Array(CHUNK_POSTINGS),
+};
 
 const asPage: Decode<Uint8Array> = (payload) => payload;
 
@@ -116,23 +123,8 @@ export class Run {
     }
   }
 
-  /** The number of documents whose keys are below this one. */
-  async rank(key: ByteKey): Promise<number> {
-    const block = await this.table(STREAMS.documents, await this.#seek(STREAMS.documents, key));
-    return block.start + rankIn(block, key);
-  }
-
-  /** Returns the number of the key's document, or -1. */
-  async find(key: ByteKey): Promise<number> {
-    let found = -1;
-    await this.findAll([key], (_, doc) => {
-      found = doc;
-    });
-    return found;
-  }
-
   /**
-   * Like `find`, but reads each block once.
+   * Finds the documents of some keys, and reads each block once.
    *
    * @param keys - Sorted.
    * @param checkpoint - Awaited after each block.
@@ -158,11 +150,12 @@ export class Run {
 
   // Terms.
 
-  async term(term: ByteKey): Promise<TermEntry | null> {
+  term(term: ByteKey): MaybePromise<TermEntry | null> {
     if (!this.#streams.has(STREAMS.terms)) return null;
-    const block = await this.table(STREAMS.terms, await this.#seek(STREAMS.terms, term));
-    const i = rankIn(block, term);
-    return block.names[i] === term ? termAt(block, i) : null;
+    return andThen(this.#blockWith(STREAMS.terms, term), (block) => {
+      const i = rankIn(block, term);
+      return block.names[i] === term ? termAt(block, i) : null;
+    });
   }
 
   /** Yields the terms with `from <= term < to` in order, a block at a time. A page may be empty. */
@@ -179,15 +172,41 @@ export class Run {
     }
   }
 
-  postings({ count, postingsAt, postingsBytes }: TermEntry): MaybePromise<Postings> {
-    const cursor = this.cursor(STREAMS.postings, postingsAt, postingsAt + postingsBytes);
-    return andThen(cursor.ensure(postingsBytes), () => decodePostings(cursor, count));
+  postings(entry: TermEntry): MaybePromise<Postings> {
+    const { count } = entry;
+    const postings = { docs: new Uint32Array(count), frequencies: new Uint32Array(count) };
+    return andThen(this.#postingsCursor(entry), (cursor) => {
+      decodePostings(cursor, 0, count, postings);
+      return postings;
+    });
+  }
+
+  /**
+   * Like `postings`, but allocates no arrays.
+   *
+   * @param visit - Receives the next `count` postings, in arrays that the next call overwrites.
+   */
+  visitPostings(
+    entry: TermEntry,
+    visit: (postings: Postings, count: number) => void,
+  ): MaybePromise<void> {
+    return andThen(this.#postingsCursor(entry), (cursor) => {
+      for (let left = entry.count, doc = 0; left > 0; left -= CHUNK_POSTINGS) {
+        const count = Math.min(left, CHUNK_POSTINGS);
+        doc = decodePostings(cursor, doc, count, CHUNK);
+        visit(CHUNK, count);
+      }
+    });
   }
 
   /** Adds the documents that have a term to `bitmap`. */
-  addPostings({ count, postingsAt, postingsBytes }: TermEntry, bitmap: Bitmap): MaybePromise<void> {
+  addPostings(entry: TermEntry, bitmap: Bitmap): MaybePromise<void> {
+    return this.visitPostings(entry, ({ docs }, count) => setBits(bitmap, docs, count));
+  }
+
+  #postingsCursor({ postingsAt, postingsBytes }: TermEntry): MaybePromise<ByteCursor> {
     const cursor = this.cursor(STREAMS.postings, postingsAt, postingsAt + postingsBytes);
-    return andThen(cursor.ensure(postingsBytes), () => setPostings(cursor, count, bitmap));
+    return andThen(cursor.ensure(postingsBytes), () => cursor);
   }
 
   /** The term must have positions. */
@@ -262,18 +281,26 @@ export class Run {
     return { start, end: Math.min(start + ABSENT_DOCUMENTS, this.size) };
   }
 
+  #blockWith(stream: number, name: ByteKey): MaybePromise<TableBlock> {
+    return andThen(this.#seek(stream, name), (number) => this.table(stream, number));
+  }
+
   /** Finds the last block of a table whose first name is not above `name`, or else the first block. */
-  async #seek(stream: number, name: ByteKey): Promise<number> {
+  #seek(stream: number, name: ByteKey): MaybePromise<number> {
     const blocks = this.#blocks(stream);
-    let high = partitionPoint(blocks.length, (i) => blocks[i]!.fence <= name);
-    if (name.length >= MAX_FENCE_BYTES) {
-      // Of the blocks whose fence is the start of this name, only their contents can tell.
-      const start = name.slice(0, MAX_FENCE_BYTES);
-      for (let low = partitionPoint(high, (i) => blocks[i]!.fence < start); low < high; ) {
-        const middle = (low + high) >>> 1;
-        if ((await this.table(stream, middle)).names[0]! <= name) low = middle + 1;
-        else high = middle;
-      }
+    const end = partitionPoint(blocks.length, (i) => blocks[i]!.fence <= name);
+    return name.length < MAX_FENCE_BYTES ? Math.max(0, end - 1) : this.#seekLong(stream, name, end);
+  }
+
+  /** Of the blocks before `end` whose fence is the start of this name, only their contents can tell. */
+  async #seekLong(stream: number, name: ByteKey, end: number): Promise<number> {
+    const blocks = this.#blocks(stream);
+    const start = name.slice(0, MAX_FENCE_BYTES);
+    let high = end;
+    for (let low = partitionPoint(high, (i) => blocks[i]!.fence < start); low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((await this.table(stream, middle)).names[0]! <= name) low = middle + 1;
+      else high = middle;
     }
     return Math.max(0, high - 1);
   }
@@ -294,23 +321,23 @@ export class Run {
   }
 }
 
-function decodePostings(cursor: ByteCursor, count: number): Postings {
-  const docs = new Uint32Array(count);
-  const frequencies = new Uint32Array(count);
-  for (let i = 0, doc = 0; i < count; i++) {
+function setBits(bitmap: Bitmap, docs: Uint32Array, count: number): void {
+  for (let i = 0; i < count; i++) setBit(bitmap, docs[i]!);
+}
+
+/** @returns The last document, which the next call needs as `previous`. */
+function decodePostings(
+  cursor: ByteCursor,
+  previous: number,
+  count: number,
+  { docs, frequencies }: Postings,
+): number {
+  let doc = previous;
+  for (let i = 0; i < count; i++) {
     const code = cursor.varint();
     doc += code >>> 1;
     docs[i] = doc;
     frequencies[i] = (code & 1) === 0 ? 1 : cursor.varint();
   }
-  return { docs, frequencies };
-}
-
-function setPostings(cursor: ByteCursor, count: number, bitmap: Bitmap): void {
-  for (let i = 0, doc = 0; i < count; i++) {
-    const code = cursor.varint();
-    doc += code >>> 1;
-    bitmap[doc >>> 5]! |= 1 << doc;
-    if ((code & 1) !== 0) cursor.varint();
-  }
+  return doc;
 }

@@ -145,7 +145,6 @@ async function expectHolds(run: Run, models: readonly Model[], probe: string): P
     found,
     sorted.map(({ key }, doc) => [key, doc]),
   );
-  assert.equal(await run.rank(probe), sorted.filter(({ key }) => key < probe).length);
 
   const indexed = sorted.filter(({ kind }) => kind === 'indexed');
   const terms = [...new Set(indexed.flatMap(({ words, tags }) => [...words, ...tags]))].sort();
