@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.js';
 
 const TREES = 'test/sim/scenarios/trees.test.ts';
+const SLICED = 'test/sim/scenarios/sliced-reads.test.ts';
 const GC = 'test/sim/scenarios/collections.test.ts';
 
 /** Bugs in how the pages of trees are named, read and collected. */
@@ -15,6 +16,28 @@ export const TREE_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: [{ file: GC, test: 'keeps a hash recreated under the same key' }],
+  },
+  {
+    name: 'trees: a sliced read accepts any version of a page',
+    edits: [
+      {
+        file: 'src/storage/store/pages/page-store.ts',
+        find: 'return page === undefined || page?.version === version ? page : null;',
+        replace: 'return page;',
+      },
+    ],
+    caughtBy: [{ file: SLICED, test: 'if a replaced page was not kept' }],
+  },
+  {
+    name: 'trees: a pin keeps pages that are newer than its root',
+    edits: [
+      {
+        file: 'src/storage/store/pages/page-store.ts',
+        find: 'id < root.nextPageId && page.version <= root.version',
+        replace: 'true',
+      },
+    ],
+    caughtBy: [{ file: SLICED, test: 'shows none of the writes' }],
   },
   {
     name: 'trees: GC marker deleted before the last page',

@@ -65,3 +65,6 @@ export const NEWER_COMMANDS_CLUSTER_VERSION = 15;
 
 /** The peer method `missedMessages`. */
 export const MISSED_MESSAGES_CLUSTER_VERSION = 15;
+
+/** Packed replies in the responses to forwarded reads. */
+export const PACKED_REPLY_CLUSTER_VERSION = 15;

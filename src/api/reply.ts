@@ -54,8 +54,55 @@ export interface ProtocolReply {
   readonly items: readonly [resp2: Reply, resp3: Reply];
 }
 
+/** In a `PackedReply`, `pairs` are members with their scores. */
+export type PackedShape = 'array' | 'set' | 'map' | 'pairs';
+
+/**
+ * An aggregate of bulk strings and arrays that is already encoded (packed-reply.ts). Only a read has
+ * one, as its whole reply, and only a Redis connection receives it. Like a `ReplySink`, it is an error
+ * reply, so that code which does not expect it cannot mistake it for other data.
+ */
+export class PackedReply implements ErrorReply {
+  readonly kind = 'error';
+  readonly code = 'INTERNAL';
+  readonly text = 'ERR a packed reply was not unpacked';
+  readonly shape: PackedShape;
+  readonly itemCount: number;
+  /** Also counts the values in nested arrays. */
+  readonly valueCount: number;
+  /** The items in RESP2. Each chunk has whole items, and whole pairs. */
+  readonly chunks: readonly Uint8Array[];
+
+  constructor(
+    shape: PackedShape,
+    itemCount: number,
+    valueCount: number,
+    chunks: readonly Uint8Array[],
+  ) {
+    this.shape = shape;
+    this.itemCount = itemCount;
+    this.valueCount = valueCount;
+    this.chunks = chunks;
+  }
+
+  get bytes(): number {
+    return this.chunks.reduce((sum, { length }) => sum + length, 0);
+  }
+}
+
 /** A piece of a large reply. All pieces have the shape of the whole, which is their concatenation. */
-export type ReplyPart = Uint8Array | readonly Reply[] | AggregateReply;
+export type ReplyPart = Uint8Array | readonly Reply[] | AggregateReply | PackedReply;
+
+/**
+ * Receives a long read's reply in parts, and then takes its place in the response. It is an error reply,
+ * so that code which does not expect it cannot mistake it for data.
+ */
+export interface ReplySink extends ErrorReply {
+  /** @throws {RkvError} If there is no room, or the sink is closed. */
+  write(part: ReplyPart): Promise<void>;
+  /** Frees the parts. Idempotent. */
+  close(): void;
+}
 
 /** A pub/sub message for a channel or a shard channel. */
 export type ChannelMessage =
@@ -259,6 +306,7 @@ export function replyBytes(
     for (const item of reply) bytes += itemBytes + replyBytes(item, itemBytes, depth + 1);
     return bytes;
   }
+  if (reply instanceof PackedReply) return reply.bytes + itemBytes * reply.valueCount;
   if (reply.kind === 'error') return reply.code.length + reply.text.length;
   return 'items' in reply ? replyBytes(reply.items, itemBytes, depth) : 0;
 }
@@ -282,6 +330,7 @@ export function replyBytesUpTo(reply: Reply, maxBytes: number, itemBytes: number
   if (typeof reply === 'string' || reply instanceof Uint8Array) return reply.length;
   if (typeof reply !== 'object' || reply === null) return 0;
   if (!isArrayReply(reply)) {
+    if (reply instanceof PackedReply) return reply.bytes;
     if (reply.kind === 'error') return reply.text.length;
     return 'items' in reply ? replyBytesUpTo(reply.items, maxBytes, itemBytes) : 0;
   }

@@ -22,8 +22,11 @@ export function formatDouble(value: number, isFixed = false): string {
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isInteger(value) && Math.abs(value) <= MAX_PLAIN_INTEGER)
     return String(Number.isSafeInteger(value) ? value : BigInt(value));
+  const magnitude = Math.abs(value);
+  // In this range, JavaScript's notation is the same, and several times faster to get.
+  if (magnitude >= 1e-3 && magnitude < 1e4) return String(value);
   const sign = value < 0 ? '-' : '';
-  const [mantissa = '', exponent = ''] = Math.abs(value).toExponential().split('e');
+  const [mantissa = '', exponent = ''] = magnitude.toExponential().split('e');
   return sign + formatDigits(mantissa.replace('.', ''), Number(exponent));
 }
 

@@ -35,6 +35,7 @@ import { LockTable } from './locks/lock-table.js';
 import type { ShardWork } from './operation.js';
 import { Reader } from './reads/reader.js';
 import type { ShardSearches } from './reads/shard-searches.js';
+import type { SlicedReads } from './reads/sliced-reads.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
 import type { ReadResult, ReadTime } from './source/shard-source.js';
 import { type HistoryLimits, WatchHistory } from './watch/history.js';
@@ -91,6 +92,8 @@ export interface StateMachineOptions {
   readonly history?: HistoryLimits;
   /** Without it, the operations on secondary indexes are refused. */
   readonly searches?: ShardSearches;
+  /** Without it, a long range is read by a long command. */
+  readonly slicedReads?: SlicedReads;
   /** Counts the expired keys that are removed or replaced. */
   readonly expiry?: { keys: number };
   /** Overrides the limits in tests. Must be identical on every replica. */
@@ -137,7 +140,7 @@ export class StateMachine implements AppliedState {
     this.state = options.state;
     this.sessions = sessions;
     options.state.beforeSeal(() => this.locks.store(options.state));
-    this.#reader = new Reader(this, options.searches);
+    this.#reader = new Reader(this, options.searches, options.slicedReads);
   }
 
   get clusterTime(): EpochMs {

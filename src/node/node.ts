@@ -51,6 +51,7 @@ import { immutableOptions, inheritStoredOptions, type Options } from '../config/
 import { RELEASE } from '../config/release.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../config/validate.js';
 import { ShardSearches } from '../kv/reads/shard-searches.js';
+import { SlicedReads } from '../kv/reads/sliced-reads.js';
 import { SearchScheduler } from '../kv/search/query/search-scheduler.js';
 import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
 import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
@@ -234,7 +235,9 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const messenger = new Messenger(self, transport, errors);
   const peers = definePeerMethods(messenger, transport, () => cluster);
   const searchScheduler = new SearchScheduler(clock, memory);
-  const raftStore = createRaftStore(context, local, link, peers, searchScheduler);
+  const scheduler = new RequestScheduler(clock);
+  const slicedReads = new SlicedReads(scheduler, memory);
+  const raftStore = createRaftStore(context, local, link, peers, searchScheduler, slicedReads);
   context.raftStore = raftStore;
   const memoryStatus = startMemoryAccounting(context, raftStore, storage, changeBuffer);
   const { clusterId } = context.dataDir.identity;
@@ -268,7 +271,6 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const settings = new ClusterSettings({ ...context, cluster, messenger, store: storage.state });
   const { randomBytes } = environment;
   const routing = createRouting(cluster, context.metrics.transactions, randomBytes);
-  const scheduler = new RequestScheduler(clock);
   const connectedPeers = () => [...link.connected.keys()];
   const livePeers = () => connectedPeers().filter(routing.alive);
   // A new member can connect before this node's metadata lists it.
@@ -508,6 +510,7 @@ function createRaftStore(
   { transport }: PeerLink,
   peers: PeerClient,
   searchScheduler: SearchScheduler,
+  slicedReads: SlicedReads,
 ): RaftStore {
   const { memory, self, dataDir, nodeOptions, liveOptions, clock, logger, metrics } = context;
   const { observer } = context.environment;
@@ -545,6 +548,7 @@ function createRaftStore(
         state,
         mergeSource,
         searches,
+        slicedReads,
         history: { ...nodeOptions.options, maxBurstBytes: memory.heapBytes / 3 },
         expiry: metrics.expiry,
       });

@@ -1,24 +1,28 @@
 /** Converts router results, rkv errors and handler exceptions to RESP replies. */
 
+import { chunkInProtocol } from '../api/packed-reply.js';
 import {
   type AggregateReply,
+  type ErrorReply,
   ITEM_OVERHEAD_BYTES,
   inProtocol,
   isArrayReply,
   isErrorReply,
   OK,
+  PackedReply,
   type Reply,
   replyBytes,
   replyBytesUpTo,
   toPairs,
 } from '../api/reply.js';
 import type { RoutedResponse } from '../cluster/router/types.js';
+import { asBuffer } from '../common/bytes.js';
 import { type ErrorCode, RkvError } from '../common/errors.js';
 import { forEachInSteps, type Steps } from '../common/steps.js';
 import { denialText } from '../kv/access/permissions.js';
 import { CommandError } from '../kv/handler/errors.js';
 import { isPermissionError } from '../server/auth/caller.js';
-import type { ReplyWriter } from './codec/reply-writer.js';
+import { REFERENCE_BYTES, type ReplyWriter } from './codec/reply-writer.js';
 import type { QueuedCommand } from './connection/client.js';
 import type {
   LocalCall,
@@ -117,6 +121,18 @@ function* writeReplyInSteps(reply: Reply, out: ReplyWriter): Steps {
   }
 }
 
+function writePacked({ shape, itemCount, chunks }: PackedReply, out: ReplyWriter): void {
+  writeHeader(shape, itemCount, out);
+  for (const chunk of chunks) {
+    const bytes = chunkInProtocol(shape, chunk, out.protocol);
+    if (bytes.length < REFERENCE_BYTES) out.raw(bytes);
+    else out.reference(asBuffer(bytes));
+  }
+}
+
+const isFailure = (reply: Reply): reply is ErrorReply =>
+  isErrorReply(reply) && !(reply instanceof PackedReply);
+
 /** Encodes a reply in the connection's protocol version. */
 export function writeReply(reply: Reply, out: ReplyWriter): void {
   if (reply === OK) out.ok();
@@ -127,7 +143,8 @@ export function writeReply(reply: Reply, out: ReplyWriter): void {
   else if (isArrayReply(reply)) {
     out.array(reply.length);
     for (const item of reply) writeReply(item, out);
-  } else if (reply.kind === 'error') out.error(reply.text);
+  } else if (reply instanceof PackedReply) writePacked(reply, out);
+  else if (reply.kind === 'error') out.error(reply.text);
   else if (reply.kind === 'double') out.double(reply.value, reply.isFixed);
   else if (reply.kind === 'null-array') out.nullArray();
   else if (reply.kind === 'by-protocol') writeReply(inProtocol(reply, out.protocol), out);
@@ -146,7 +163,7 @@ export function writeResult(
   result: RoutedResponse,
   out: ReplyWriter | null,
 ): void {
-  if (result instanceof RkvError || isErrorReply(result)) {
+  if (result instanceof RkvError || isFailure(result)) {
     const text = result instanceof RkvError ? errorText(result) : result.text;
     entry.stats.failed++;
     context.stats.onError(text, result.code);
@@ -167,7 +184,7 @@ export function* writeResultInSteps(
   reply: Reply,
   out: ReplyWriter,
 ): Steps {
-  if (isErrorReply(reply)) return writeResult(context, entry, reply, out);
+  if (isFailure(reply)) return writeResult(context, entry, reply, out);
   if (isLookup(entry)) {
     const values = isArrayReply(reply) ? reply : [reply];
     yield* forEachInSteps(values, (value) => context.stats.onLookup(value));

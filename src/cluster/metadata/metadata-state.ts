@@ -116,7 +116,7 @@ export async function openStateMachine(
   group: GroupId,
   meta: MetadataState,
   options: Required<Pick<StateMachineOptions, 'state' | 'mergeSource' | 'history'>> &
-    Pick<StateMachineOptions, 'expiry' | 'searches'>,
+    Pick<StateMachineOptions, 'expiry' | 'searches' | 'slicedReads'>,
 ): Promise<StateMachine> {
   if (group !== META_GROUP) return createStateMachine(options);
   await meta.restore(options.state);

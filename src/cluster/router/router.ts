@@ -9,6 +9,7 @@
 
 import { KEY_SET_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { MAX_REQUEST_BYTES } from '../../api/limits.js';
+import { hasPackedReply, unpackResult } from '../../api/packed-reply.js';
 import {
   type ChannelMessage,
   type GroupResult,
@@ -18,7 +19,9 @@ import {
   isResult,
   type Reply,
   type Result,
+  replyBytes,
   type SingleResult,
+  toRecorded,
 } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
@@ -27,6 +30,7 @@ import { Semaphore } from '../../common/semaphore.js';
 import {
   forEachInSteps,
   ITEMS_PER_STEP,
+  runSliced,
   runToEnd,
   type StepRunner,
   type Steps,
@@ -63,7 +67,7 @@ import { hasOmittedReply, recoverReads } from './recover-reads.js';
 import { RoutingContext } from './routing-context.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import type { ScriptLog } from './script-log.js';
-import { ShardRequest } from './shard-request.js';
+import { type Handover, ShardRequest } from './shard-request.js';
 import { SpanSampler } from './span-sampler.js';
 import type { Routed, RoutedResponse, Router } from './types.js';
 
@@ -75,6 +79,8 @@ interface Deps extends Omit<AttemptDeps, 'operations' | 'resolver' | 'revisions'
   readonly scriptLog: ScriptLog;
 }
 
+/** The size of an empty bulk string. */
+const MIN_PACKED_ITEM_BYTES = 6;
 const NO_BUCKETS: readonly number[] = [];
 const ISOLATED = new RkvError('NO_LEADER', 'this node cannot reach a majority of the cluster');
 
@@ -153,23 +159,47 @@ export class ShardRouter implements Router {
     }
   }
 
-  /** Repeats a read for `recoverReads`. */
+  /** Repeats a read for `recoverReads`, which needs the checksum of an ordinary reply. */
   readonly #repeatRead = (routed: Routed): Promise<Result | RkvError> => {
     const now = this.#context.routing.clock.monotonic();
     const deadline = deadlineAfter(routed, { reason: 'repeated-read', now });
-    return new Promise((done) => this.#run({ ...routed, deadline }, done));
+    return new Promise((done) => this.#run({ ...routed, deadline, openSink: undefined }, done));
   };
 
   #send(routed: Routed, bucket: number, otherBuckets: readonly number[], done: OnResult): void {
     this.spans.record(routed.work, otherBuckets);
     new ShardRequest(this.#context, routed, bucket, otherBuckets, null, (response) => {
-      if (response instanceof RkvError || response.kind !== 'handover')
-        done(response as Replied | RkvError);
-      else {
+      if (response instanceof RkvError) done(response);
+      else if (response.kind !== 'handover') {
+        const result = response as Replied;
+        if (routed.openSink !== undefined || !hasPackedReply(result)) done(result);
+        else this.#unpack(result, done);
+      } else if (startsWithLongRead(routed.work, response)) {
+        response.end();
+        this.#sendFirstMember({ ...routed, deadline: response.deadline }, done);
+      } else {
         routed.requester?.written?.addCoordinated(routed.work, otherBuckets);
         void this.#coordinator.execute(routed, response).then(done);
       }
     }).run();
+  }
+
+  /** A group runs in one piece. Alone, its read may be sliced or streamed. The others count as not run. */
+  #sendFirstMember(routed: Routed, done: OnResult): void {
+    this.#run({ ...routed, work: membersOf(routed.work)[0] as SingleRequest }, (result) =>
+      done(
+        result instanceof RkvError
+          ? result
+          : { memberResults: [toRecorded(result as SingleResult)] },
+      ),
+    );
+  }
+
+  #unpack(result: Result, done: OnResult): void {
+    const maxItems = replyBytes(toRecorded(result), 0) / MIN_PACKED_ITEM_BYTES;
+    const unpacked = runSliced(this.#scheduler, maxItems, unpackResult(result));
+    if (unpacked instanceof Promise) void unpacked.then(done);
+    else done(unpacked);
   }
 
   #finish(routed: Routed, result: Result | RkvError, done: Done): void {
@@ -306,6 +336,9 @@ const withKeyReports = ({ work, ...routed }: Routed): Routed => ({
       ? { ...work, members: work.members.map(withKeyReport) }
       : withKeyReport(work),
 });
+
+const startsWithLongRead = (work: Request, { reason, mayBeApplied }: Handover): boolean =>
+  reason === 'over-budget' && !mayBeApplied && work.kind === 'group' && !work.members[0]?.isWrite;
 
 const isTooLargeToForward = ({ argumentCount, bytes }: Request): boolean =>
   argumentCount > EVENT_LOOP_LIMITS.keys || bytes > MAX_REQUEST_BYTES;

@@ -409,7 +409,7 @@ export class ShardRequest {
 
   #read(route: ShardRoute): void {
     const { routing } = this.#context;
-    const { deadline, read, work, trace } = this.#routed;
+    const { deadline, read, work, trace, openSink } = this.#routed;
     const mode = read.kind === 'follower' ? LINEARIZABLE : read;
     const local = routing.local(route.group);
     const node = this.#replicas.pick(route, this.#tries);
@@ -427,7 +427,7 @@ export class ShardRequest {
       this.#traceTry(Phase.queue, route.group, node);
       const localMode = local === this.#routed.pinnedReplica ? LEASE : mode;
       const done = this.#localReadCallback(local);
-      local.read({ work, mode: localMode, rangeEpoch, deadline, waitUntil, trace, done });
+      local.read({ work, mode: localMode, rangeEpoch, deadline, waitUntil, trace, openSink, done });
     } else {
       this.#forward(node, forward);
     }

@@ -1,7 +1,7 @@
 /** The router's interface. */
 
 import type { NameRange } from '../../api/key-range.js';
-import type { ErrorReply, KeyReport, Reply, ReplyPart } from '../../api/reply.js';
+import type { ErrorReply, KeyReport, Reply, ReplySink } from '../../api/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
 import type { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
@@ -54,17 +54,6 @@ export interface Backlog {
   onOverdue(): void;
 }
 
-/**
- * Receives a long read's reply in parts, and then takes its place in the response. It is an error reply,
- * so that code which does not expect it cannot mistake it for data.
- */
-export interface ReplySink extends ErrorReply {
-  /** @throws {RkvError} If there is no room, or the sink is closed. */
-  write(part: ReplyPart): Promise<void>;
-  /** Frees the parts. Idempotent. */
-  close(): void;
-}
-
 /** A request or an operation, with the settings for routing it. */
 export interface Routed<Work extends ShardWork = Request> {
   readonly work: Work;
@@ -99,7 +88,10 @@ export interface Routed<Work extends ShardWork = Request> {
   onLong?: (() => void) | undefined;
   /** Called with each long command that runs this very request. `stop` ends it with that reply, if it can. */
   readonly onLongCommand?: ((command: { stop(reply: ErrorReply): boolean }) => void) | undefined;
-  /** Called by each attempt that streams its reply. If absent, the reply must fit in memory. */
+  /**
+   * Called by each attempt that streams its reply. If absent, the reply must fit in memory, and is
+   * never a `PackedReply`.
+   */
   readonly openSink?: (() => ReplySink) | undefined;
   /** Called before the response, for a write or script that used keys. `member` is its index in a group. */
   readonly onKeyReport?: (report: KeyReport, member: number) => void;

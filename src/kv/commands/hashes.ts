@@ -1,7 +1,7 @@
 /** Hash commands. */
 
 import { MAX_FIELD_EXPIRY_MS } from '../../api/limits.js';
-import { mapReply, OK, pairsReply } from '../../api/reply.js';
+import { OK, pairsReply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/time.js';
@@ -15,6 +15,7 @@ import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spe
 import {
   decodeField,
   type Field,
+  type FieldParts,
   type FieldWrite,
   Hash,
   inInsertionOrder,
@@ -80,12 +81,7 @@ const setCommand = (name: 'hset' | 'hmset', summary: string): CommandSpec => ({
   },
 });
 
-const listCommand = (
-  name: string,
-  summary: string,
-  toItems: (field: NamedField) => Uint8Array[],
-  kind?: 'map',
-): CommandSpec => ({
+const listCommand = (name: string, summary: string, parts: FieldParts): CommandSpec => ({
   name,
   arity: 2,
   ...flagsAndAcl('hash', 'read', 'slow'),
@@ -93,13 +89,7 @@ const listCommand = (
   since: '2.0.0',
   complexity: 'O(N) with N fields in the hash',
   summary,
-  handler(txn, args) {
-    const hash = openHash(txn, args);
-    if (txn.replyStream) return txn.replyStream.items(hash.iterateLiveFields(), toItems, kind);
-    const items: Uint8Array[] = [];
-    for (const field of hash.liveFields()) for (const item of toItems(field)) items.push(item);
-    return kind === 'map' ? mapReply(items) : items;
-  },
+  handler: (txn, args) => openHash(txn, args).reply(parts),
 });
 
 // Field expiry (Redis 7.4), plus HGETEX, HSETEX and HGETDEL (Redis 8.0).
@@ -285,9 +275,9 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
       return mapToReplies(txn, args.slice(1), (field) => hash.get(field)?.value ?? null);
     },
   },
-  listCommand('hgetall', 'Returns all fields and values.', fieldPair, 'map'),
-  listCommand('hkeys', 'Returns all fields.', ({ name }) => [name]),
-  listCommand('hvals', 'Returns all values.', ({ value }) => [value]),
+  listCommand('hgetall', 'Returns all fields and values.', 'both'),
+  listCommand('hkeys', 'Returns all fields.', 'names'),
+  listCommand('hvals', 'Returns all values.', 'values'),
   {
     name: 'hdel',
     arity: -3,

@@ -193,10 +193,12 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
       const [first, last] = [integerArg(args, 1), integerArg(args, 2)];
       const list = openList(txn, args);
       const [start, end] = clampIndexes(first, last, list.length);
-      return (
-        txn.replyStream?.items(list.key.select(start, end), ({ value }) => [value]) ??
-        list.slice(start, end)
-      );
+      return txn.replyWithRange(list.key, {
+        start,
+        end,
+        shape: 'array',
+        write: ({ value }, out) => out.bulk(value.bytes, value.start, value.end),
+      });
     },
   },
   {

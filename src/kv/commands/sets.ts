@@ -23,10 +23,9 @@ import {
   difference,
   inRedisOrder,
   intersection,
-  MAX_INTSET_MEMBERS,
-  memberElements,
   removeFromSet,
   renumberAsNewSet,
+  replyWithMembers,
   toSetElement,
   union,
 } from '../types/set.js';
@@ -166,15 +165,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(N) with N members',
     summary: 'Lists the members of a set.',
-    handler(txn, args) {
-      const key = openSet(txn, args);
-      // A small set is sorted as a whole.
-      const stream = key.elementCount > MAX_INTSET_MEMBERS ? txn.replyStream : undefined;
-      return (
-        stream?.items(key.select(0, key.elementCount), ({ name }) => [decodeMember(name)], 'set') ??
-        setReply(decodeMembers(memberElements(key)))
-      );
-    },
+    handler: (txn, args) => replyWithMembers(txn, openSet(txn, args)),
   },
   {
     name: 'smove',

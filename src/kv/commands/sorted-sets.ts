@@ -295,14 +295,9 @@ const rangeCommand = (
   summary,
   handler(txn, args) {
     const options = rangeOptions(args, fixed);
-    const { reverse, withScores = false } = options;
+    const { reverse = false, withScores = false } = options;
     const [set, start, end] = findRange(txn, args, options);
-    const stream = txn.replyStream;
-    if (stream === undefined) return entriesReply(set.slice(start, end, reverse), withScores);
-    const entries = set.select(start, end, reverse);
-    return withScores
-      ? stream.items(entries, entryReply, 'pairs')
-      : stream.items(entries, ({ member }) => [member]);
+    return txn.replyWithRange(set.key, set.rangeReply([start, end], reverse, withScores));
   },
 });
 

@@ -10,6 +10,7 @@ import { must } from '../../common/assert.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
+import { rangeItems } from '../handler/range-reply.js';
 import type { Txn } from '../handler/txn.js';
 import { arg, integerArg, optionToken, unlessInvalid } from '../spec/args.js';
 import { type Args, type CommandSpec, KEY_SPECS, rkvCommand } from '../spec/spec.js';
@@ -142,8 +143,10 @@ function xread(txn: Txn, args: Args): Reply {
         'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
       );
     const start = parseId(arg(ids, i)) + 1n;
-    const entries = stream?.entries(start, MAX_ID, count) ?? [];
-    return entries.length === 0 ? [] : [key, entries.map(entryReply)];
+    const entries = stream
+      ? rangeItems(txn, stream.key, stream.rangeReply(start, MAX_ID, count))
+      : [];
+    return entries.length === 0 ? [] : [key, entries];
   });
   return streamsReply(items.flat());
 }

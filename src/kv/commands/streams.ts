@@ -233,11 +233,7 @@ const rangeCommand = (name: string, reverse: boolean): CommandSpec => ({
     const stream = openStream(txn, args);
     if (stream === null) return [];
     if (count <= 0) return NULL_ARRAY;
-    return (
-      txn.replyStream?.items(stream.iterate(start, end, count, reverse), (entry) => [
-        entryReply(entry),
-      ]) ?? stream.entries(start, end, count, reverse).map(entryReply)
-    );
+    return txn.replyWithRange(stream.key, stream.rangeReply(start, end, count, reverse));
   },
 });
 

@@ -17,6 +17,8 @@ import {
   NULL_ARRAY,
   OK,
   omittedReply,
+  PackedReply,
+  type PackedShape,
   type Recorded,
   type RecordedResult,
   type Reply,
@@ -55,7 +57,11 @@ const TAG = {
   group: 22,
   omitted: 23,
   'by-protocol': 24,
+  /** Only between nodes and threads. */
+  packed: 25,
 } as const;
+
+const PACKED_SHAPES: readonly PackedShape[] = ['array', 'set', 'map', 'pairs'];
 
 const AGGREGATE_KINDS = new Map(
   (['array', 'set', 'map', 'pairs', 'nested-map', 'by-protocol'] as const).map((kind) => [
@@ -73,7 +79,8 @@ export function writeReply(out: ByteWriter, reply: RecordedResult): void {
   } else if (isArrayReply(reply)) {
     out.byte(TAG.array);
     writeItems(out, reply);
-  } else if (isOmitted(reply)) {
+  } else if (reply instanceof PackedReply) writePacked(out, reply);
+  else if (isOmitted(reply)) {
     out.byte(TAG.omitted);
     out.varint(reply.checksum);
   } else if (!isResult(reply)) writeTagged(out, reply);
@@ -122,6 +129,23 @@ function writeScalar(out: ByteWriter, reply: string | boolean | number | bigint)
 function writeItems(out: ByteWriter, items: readonly RecordedResult[]): void {
   out.varint(items.length);
   for (const item of items) writeReply(out, item);
+}
+
+function writePacked(out: ByteWriter, { shape, itemCount, valueCount, chunks }: PackedReply): void {
+  out.byte(TAG.packed);
+  out.byte(PACKED_SHAPES.indexOf(shape));
+  out.varint(itemCount);
+  out.varint(valueCount);
+  out.varint(chunks.length);
+  for (const chunk of chunks) out.bytes(chunk);
+}
+
+function readPacked(reader: ByteReader): PackedReply {
+  const shape = PACKED_SHAPES[reader.byte()];
+  if (shape === undefined) throw new MalformedRecord('shape of a packed reply');
+  const [itemCount, valueCount] = [reader.varint(), reader.varint()];
+  const chunks = reader.list(() => reader.bytes());
+  return new PackedReply(shape, itemCount, valueCount, chunks);
 }
 
 function writeTagged(out: ByteWriter, reply: TaggedReply): void {
@@ -176,6 +200,8 @@ export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): R
     }
     case TAG.omitted:
       return omittedReply(reader.varint());
+    case TAG.packed:
+      return readPacked(reader);
     case TAG.double:
       return doubleReply(reader.double());
     case TAG.fixedDouble:

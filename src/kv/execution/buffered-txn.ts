@@ -3,6 +3,7 @@
 import { ATOMIC_FLUSH_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { type NameRange, prefixRange } from '../../api/key-range.js';
 import { MAX_REPLY_BYTES, USER_DATABASES } from '../../api/limits.js';
+import { joinPacked, withShape } from '../../api/packed-reply.js';
 import {
   bulk,
   type ChannelMessage,
@@ -40,6 +41,13 @@ import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from '../handler/errors.js';
 import { Notifier } from '../handler/events.js';
 import { KeyListing } from '../handler/key-listing.js';
+import {
+  collectParts,
+  estimateSteps,
+  type RangeReply,
+  rangeItems,
+  rangeParts,
+} from '../handler/range-reply.js';
 import type { ReplyStream } from '../handler/reply-stream.js';
 import type { TxnSource } from '../handler/source.js';
 import type {
@@ -298,6 +306,21 @@ export class BufferedTxn implements Txn, KeyOwner {
     if (request.kind === 'once') return runOnce(this, request.idempotencyKey, request.command);
     this.library = request.library;
     return this.#runHandler(request.spec, request);
+  }
+
+  replyWithRange(key: Key, range: RangeReply): Reply {
+    const { source, replyStream } = this;
+    if (replyStream !== undefined) return replyStream.parts(rangeParts(this, key, range));
+    const steps = estimateSteps(range, key);
+    const isPacked = source.packsReplies === true && this.undoLog === null;
+    if (isPacked && range.orderBy === undefined)
+      source.deferIfLong?.((key as BufferedKey).ref, range, steps);
+    // A range that exceeds the budget ends the run before it is copied.
+    this.charge(steps);
+    this.steps -= Math.ceil(steps);
+    return isPacked
+      ? joinPacked(collectParts(this, rangeParts(this, key, range)))
+      : withShape(range.shape, rangeItems(this, key, range));
   }
 
   call(command: Command): Reply {

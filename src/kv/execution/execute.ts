@@ -216,6 +216,7 @@ class GroupOverlay implements TxnSource {
   readonly keyspaceEvents: number;
   readonly clusterVersion: number;
   readonly pageBytes: number;
+  readonly packsReplies: boolean;
   readonly #source: TxnSource;
   /** By database and name. Null if deleted. */
   readonly #keys: (NameMap<WrittenKey | null> | undefined)[] = [];
@@ -229,6 +230,7 @@ class GroupOverlay implements TxnSource {
     this.keyspaceEvents = source.keyspaceEvents;
     this.clusterVersion = source.clusterVersion;
     this.pageBytes = source.pageBytes;
+    this.packsReplies = source.packsReplies === true;
   }
 
   get now(): EpochMs {

@@ -396,6 +396,16 @@ export class BufferedKey implements Key {
     return items;
   }
 
+  forEach(
+    start: number,
+    end: number,
+    visit: (element: ElementView) => unknown,
+    reverse = false,
+  ): void {
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS);
+    this.#tree()?.forEach(start, end, visit, reverse);
+  }
+
   range({ from, to, reverse = false, limit = Infinity }: ElementRange): Iterable<Element> {
     const start = this.rank(from);
     const end = to === null ? this.elementCount : this.rank(to);

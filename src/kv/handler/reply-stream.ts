@@ -6,6 +6,7 @@
 import {
   type AggregateReply,
   isArrayReply,
+  type PackedReply,
   type Reply,
   type ReplyPart,
   replyBytes,
@@ -31,6 +32,19 @@ export class ReplyStream {
     if (end - start <= PART_BYTES) return read(start, end);
     for (let at = start; at < end; at += PART_BYTES)
       this.#send(read(at, Math.min(at + PART_BYTES, end)), at === start);
+    return STREAMED;
+  }
+
+  /** Replies with at least one packed part. */
+  parts(parts: Iterable<PackedReply>): Reply {
+    let last: PackedReply | null = null;
+    let sentCount = 0;
+    for (const part of parts) {
+      if (last !== null) this.#send(last, sentCount++ === 0);
+      last = part;
+    }
+    if (sentCount === 0) return last;
+    this.#send(last as PackedReply, false);
     return STREAMED;
   }
 

@@ -7,6 +7,7 @@ import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Tree } from '../../storage/tree/tree.js';
+import type { RangeReply } from './range-reply.js';
 import type { Audience } from './txn.js';
 
 /** Provides the pages of collections and chunked strings. */
@@ -61,6 +62,10 @@ export interface TxnSource extends TreeSource {
   readonly revision: Revision;
   /** The `pageBytes` option, for new trees. */
   readonly pageBytes: number;
+  /** Whether a command's reply may be a `PackedReply`. Such a source serves only reads. */
+  readonly packsReplies?: boolean;
+  /** Ends the run if the source will copy a range of this cost itself, in time slices. */
+  deferIfLong?(ref: KeyRef, range: RangeReply, steps: number): void;
   isExpired(expiresAt: EpochMs): boolean;
   /** Includes a key that has expired but is still stored. Called before any other read of a key. */
   meta(ref: KeyRef): SourceKey | null;

@@ -19,6 +19,7 @@ import type { Revision } from '../../shard/ids.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
 import type { Element } from '../../storage/tree/page.js';
 import type { KeyspaceEvent } from './events.js';
+import type { RangeReply } from './range-reply.js';
 import type { ReplyStream } from './reply-stream.js';
 
 // Type codes are stored in key metadata and must never change.
@@ -147,6 +148,12 @@ export interface Txn {
   /** Counts the subscriptions in the cluster that would receive a message now. Needs a coordinator. */
   countReceivers(audience: Audience, channel: Uint8Array): number;
 
+  /**
+   * Makes a range of a key's elements the command's whole reply. The handler must return the result at
+   * once, since it may be packed or streamed, or the range may be copied after the run.
+   */
+  replyWithRange(key: Key, range: RangeReply): Reply;
+
   /** Runs a nested command. If it fails, its writes are rolled back and an error is returned. */
   call(command: Command): Reply;
 }
@@ -267,6 +274,13 @@ export interface Key {
   slice(start: number, end: number, reverse?: boolean): Element[];
   /** Like `slice`, and cheaper if the results are parts of the elements. `decode` must not keep the view. */
   mapSlice<T>(start: number, end: number, decode: (element: ElementView) => T): T[];
+  /** See `Tree.forEach`. Charges only for the pages. */
+  forEach(
+    start: number,
+    end: number,
+    visit: (element: ElementView) => unknown,
+    reverse?: boolean,
+  ): void;
   /** Like `select`, for a range of names. */
   range(range: ElementRange): Iterable<Element>;
   /** Deletes the elements with `start <= rank < end`, in O(log n) however many they are. */

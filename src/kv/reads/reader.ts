@@ -4,6 +4,7 @@
  */
 
 import { replyError, replyOf, type ScanReply, type WalkReply } from '../../api/reply.js';
+import { must } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import { Phase } from '../../common/trace.js';
@@ -30,6 +31,7 @@ import { type CommandRequest, coveredBuckets } from '../request.js';
 import { replied } from '../routing.js';
 import {
   type Interruption,
+  type LongRange,
   type ReadResult,
   type ReadTime,
   requestSeed,
@@ -44,6 +46,7 @@ import {
 } from './bucket-scan.js';
 import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './scan.js';
 import type { ShardSearches } from './shard-searches.js';
+import type { SlicedReads } from './sliced-reads.js';
 import { scanUsage } from './usage-scan.js';
 import { readHistory, readInitialState, readsInitialState } from './watch.js';
 
@@ -52,6 +55,8 @@ const DISK_BEHIND = new RkvError(
   'OVERLOADED',
   'the disk is still busy with reads that have timed out',
 );
+
+type Attempt = ReadResult | Interruption | Promise<ReadResult>;
 
 type RangeRead =
   | CommandRequest
@@ -73,12 +78,14 @@ export class Reader {
   readonly #shard: AppliedState;
   readonly #state: ShardState;
   readonly #searches: ShardSearches | undefined;
+  readonly #slicedReads: SlicedReads | undefined;
   #walks: ResumeCache | undefined;
   #lastPicks: ResumeCache | undefined;
   #requestCount = 0;
   readonly #abandonedLoads = new Set<Promise<void>>();
 
-  constructor(shard: AppliedState, searches?: ShardSearches) {
+  constructor(shard: AppliedState, searches?: ShardSearches, slicedReads?: SlicedReads) {
+    this.#slicedReads = slicedReads;
     this.#searches = searches;
     this.#shard = shard;
     this.#state = shard.state;
@@ -97,17 +104,30 @@ export class Reader {
       return this.#searches.read(this.#shard, work, time);
     }
     const source = new ShardSource(this.#state, null, work, seed);
+    source.allowsSlices = this.#slicedReads !== undefined;
     const result = this.#attempt(source, time);
-    return result.kind === 'loading' ? this.#retry(source, time, result) : result;
+    return !(result instanceof Promise) && result.kind === 'loading'
+      ? this.#retry(source, time, result)
+      : result;
   }
 
-  #attempt(source: ShardSource, time: ReadTime): ReadResult | Interruption {
+  #attempt(source: ShardSource, time: ReadTime): Attempt {
     const { work } = source;
     if (!isRequest(work) && work.kind !== 'read-keys')
       throw new RkvError('NOT_ALLOWED', `${work.kind} is not a read`);
     source.begin(time, this.#shard.locks);
     const attempt = work.kind === 'read-keys' ? this.#readKeys(source, work) : source.run(work);
+    if (source.longRange !== null) return this.#readInSlices(source.longRange, time);
     return attempt.kind === 'ran' ? replied(attempt.result) : attempt;
+  }
+
+  /** The read may outlast its deadline, so each load gets the time that is left now. */
+  #readInSlices(long: LongRange, time: ReadTime): Promise<ReadResult> {
+    const { clock } = this.#state;
+    const leftMs = (time.deadline ?? Infinity) - clock.monotonic();
+    return must(this.#slicedReads, 'sliced reads').read(this.#state, long, time, (load) =>
+      this.#loadBefore(clock.monotonic() + leftMs, load),
+    );
   }
 
   #readKeys(source: ShardSource, read: OperationOf<'read-keys'>): ReadResult | Interruption {
@@ -143,7 +163,7 @@ export class Reader {
   /** Each attempt starts over on the latest applied state, so the result is a consistent view. */
   async #retry(source: ShardSource, time: ReadTime, first: Interruption): Promise<ReadResult> {
     let result: ReadResult | Interruption = first;
-    const attempt = (): ReadResult | Interruption => {
+    const attempt = (): Attempt => {
       if (this.#state.detached)
         throw new RkvError('NOT_READY', 'the replica was replaced during the read');
       time.trace?.enter(Phase.execution);

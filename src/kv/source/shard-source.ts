@@ -8,7 +8,8 @@
  * only buffered.
  */
 
-import { replyError } from '../../api/reply.js';
+import { PACKED_REPLY_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { type ReplySink, replyError } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import { toRkvError } from '../../common/errors.js';
 import type { RunCommand } from '../../common/steps.js';
@@ -18,7 +19,12 @@ import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { Cached, KeyRecord, KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
-import type { Page, PageVersion } from '../../storage/tree/page.js';
+import {
+  decodeTreeValue,
+  type Page,
+  type PageVersion,
+  type TreeRoot,
+} from '../../storage/tree/page.js';
 import { visitNames, visitRange } from '../../storage/tree/read-ahead.js';
 import type { Tree } from '../../storage/tree/tree.js';
 import { type ChunkLock, type IntentWrite, toKeyId } from '../entry/intent.js';
@@ -33,6 +39,7 @@ import {
   shortBudget,
 } from '../handler/budget.js';
 import { RESTORING } from '../handler/errors.js';
+import type { RangeReply } from '../handler/range-reply.js';
 import { type Absence, firstExpiry, type TxnSource } from '../handler/source.js';
 import { NONE } from '../handler/txn.js';
 import { Loader, type PageWalk, type PendingEdits, walkEdits } from '../loading/loader.js';
@@ -40,7 +47,7 @@ import { RequestLoader } from '../loading/request-loader.js';
 import { type Lock, type LockTable, onlyReads, readStagedWrites } from '../locks/lock-table.js';
 import { isRequest, isTxnOperation, type RestoreRole, type ShardWork } from '../operation.js';
 import { type CommandRequest, declaredKeys, type Request } from '../request.js';
-import type { Completed, Replied } from '../routing.js';
+import type { Completed, Replied, RouteResult } from '../routing.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 import { checkRestoreAccess, restoreRole } from './restore-access.js';
 
@@ -59,6 +66,16 @@ export type Interruption =
   /** Data is cold. Call `load` once, and try again when it has resolved. */
   | { readonly kind: 'loading'; load(): Promise<void> };
 
+/** A read's reply that is to be copied in time slices. The handler has run up to that point. */
+export interface LongRange {
+  readonly tree: TreeRef;
+  readonly root: TreeRoot;
+  readonly range: RangeReply;
+  readonly sliceSteps: number;
+  /** Runs code that calls `range.write`. */
+  resume<T>(copy: () => T): T | { readonly kind: 'needs-time' };
+}
+
 export type HandlerOutcome = Interruption | Execution;
 
 /** The value is present if it came with the metadata. */
@@ -70,6 +87,8 @@ const INTERRUPTED = new Error('the run was interrupted');
 /** A request that reads more than this from the store runs again as a long command. */
 const MAX_READ_BYTES = 16 * 1024 * 1024;
 const UNLIMITED_STEPS = shortBudget(Infinity);
+/** A range that needs more than this share of the budget is copied in slices of that size. */
+const SLICE_SHARE = 1 / 8;
 /** About a millisecond. */
 const DRY_RUN_BUDGET = shortBudget(SHORT_STEPS / 16);
 
@@ -99,12 +118,15 @@ export interface ReadTime extends RunContext {
   readonly deadline: MonoMs | undefined;
   /** Paces the runs that follow a load. By default they start at once. */
   readonly runCommand?: RunCommand;
+  /** See `Routed.openSink`. */
+  readonly openSink?: (() => ReplySink) | undefined;
   readonly trace?: Trace | undefined;
 }
 
 export type ReadResult =
   | Replied
   | Completed
+  | Extract<RouteResult, { kind: 'refused' }>
   | Exclude<Interruption, { kind: 'locked' | 'loading' }>
   /** Transactions that may have committed hold these locks. Read again once they are released. */
   | { readonly kind: 'locked'; readonly locks: readonly Lock[] };
@@ -128,7 +150,14 @@ export class ShardSource implements TxnSource {
   /** Whether this run of a write has relied on an expiry that only its own entry would make permanent. */
   needsLogTime = false;
 
+  /** Set for a read that can be continued in time slices. */
+  allowsSlices = false;
+  /** Set if a run has ended as `over-budget` only because its reply is a long range. */
+  longRange: LongRange | null = null;
+
   readonly work: ShardWork;
+  /** Log time when the run began. A sliced read must not see it advance. */
+  #logTime = 0;
   #logTimeSynced = false;
   #budget = SHORT_BUDGET;
   #locks: LockTable | null = null;
@@ -165,6 +194,10 @@ export class ShardSource implements TxnSource {
     return this.#state.pageBytes;
   }
 
+  get packsReplies(): boolean {
+    return !this.#isWrite && this.clusterVersion >= PACKED_REPLY_CLUSTER_VERSION;
+  }
+
   /**
    * Starts a run on the latest state. Continue with `run` or `runOperation`.
    *
@@ -172,7 +205,8 @@ export class ShardSource implements TxnSource {
    * @param revision - For a write, the revision that its keys get.
    */
   begin(time: RunContext, locks: LockTable | null, revision = 0): void {
-    this.now = Math.max(time.now, this.#state.descriptor.clusterTime) as EpochMs;
+    this.#logTime = this.#state.descriptor.clusterTime;
+    this.now = Math.max(time.now, this.#logTime) as EpochMs;
     this.wallOffsetMs = time.wallOffsetMs;
     this.keyspaceEvents = time.keyspaceEvents ?? 0;
     this.clusterVersion = time.clusterVersion ?? 0;
@@ -244,7 +278,7 @@ export class ShardSource implements TxnSource {
 
   isExpired(expiresAt: EpochMs): boolean {
     if (expiresAt > this.now) return false;
-    if (expiresAt <= this.#state.descriptor.clusterTime) return true;
+    if (expiresAt <= this.#logTime) return true;
     if (this.#isWrite) {
       // A write's own entry advances log time to `now`.
       this.needsLogTime = true;
@@ -291,6 +325,20 @@ export class ShardSource implements TxnSource {
     const found = this.#proposed?.pages.get(tree, page.id) ?? this.#appliedPage(tree, page, reader);
     assert(found.version === page.version, 'a proposed page must have the referenced version');
     return found;
+  }
+
+  deferIfLong(ref: KeyRef, range: RangeReply, steps: number): void {
+    const sliceSteps = SLICE_SHARE * this.#budget.steps;
+    if (!this.allowsSlices || steps <= sliceSteps) return;
+    this.longRange = {
+      tree: { bucket: ref.bucket, id: must(this.meta(ref)?.tree, 'the tree of a range').id },
+      root: decodeTreeValue(this.value(ref)).root,
+      range,
+      sliceSteps,
+      // Only `isExpired` can interrupt the copy.
+      resume: <T>(copy: () => T) => this.runOperation(copy) as T | { kind: 'needs-time' },
+    };
+    throw OVER_BUDGET;
   }
 
   /** For a page that a coordinator may not need. See `ShardState.tryPage`. */

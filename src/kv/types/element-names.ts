@@ -6,6 +6,7 @@
  * Members that are numbered consecutively are therefore neighbors, and adding them touches few pages.
  */
 import { MAX_MEMBER_BYTES } from '../../api/limits.js';
+import type { ReplyPacker } from '../../api/packed-reply.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
@@ -49,6 +50,9 @@ export const memberText = (name: ByteKey): ByteKey => name.slice(1 + POSITION_BY
 export const decodeMember = (name: ByteKey): Buffer => fromByteKey(memberText(name));
 
 export const memberInSpan = (name: ByteSpan): Uint8Array => name.toBytes(1 + POSITION_BYTES);
+
+export const packMember = ({ bytes, start, end }: ByteSpan, out: ReplyPacker): void =>
+  out.bulk(bytes, start + 1 + POSITION_BYTES, end);
 
 export const decodePosition = (name: ByteKey): number => decodeUint(name, 1, POSITION_BYTES);
 

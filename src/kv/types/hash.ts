@@ -8,6 +8,8 @@
  */
 
 import { MAX_FIELD_AND_VALUE_BYTES, MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
+import type { ReplyPacker } from '../../api/packed-reply.js';
+import type { Reply } from '../../api/reply.js';
 import { ByteReader, ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
@@ -28,6 +30,7 @@ import {
   expiryIndexTime,
   memberInSpan,
   memberName,
+  packMember,
 } from './element-names.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
@@ -68,6 +71,23 @@ export function decodeField(record: Uint8Array, start = 0, end = record.length):
     tag % 2 === 0 ? null : (getUint56(record, reader.advance(UINT56_BYTES)) as EpochMs);
   return { value: record.subarray(reader.offset, end), expiresAt, sequence: Math.floor(tag / 2) };
 }
+
+/** Returns the offset after the varint that starts at `start`. */
+function skipVarint(bytes: Uint8Array, start: number): number {
+  let at = start;
+  while ((bytes[at] as number) >= 0x80) at++;
+  return at + 1;
+}
+
+function sequenceOf({ value: { bytes, start } }: ElementView): number {
+  let tag = 0;
+  for (let at = skipVarint(bytes, start) - 1; at >= start; at--)
+    tag = 128 * tag + ((bytes[at] as number) & 0x7f);
+  return Math.floor(tag / 2);
+}
+
+/** What a reply has of each field. */
+export type FieldParts = 'names' | 'values' | 'both';
 
 export interface FieldWrite {
   readonly field: Uint8Array;
@@ -204,17 +224,23 @@ export class Hash {
     return inInsertionOrder(this.key.mapSlice(0, length, viewToNamedField));
   }
 
-  /** Like `liveFields`, but lazy, unless the hash must be sorted as a whole. */
-  *iterateLiveFields(): Generator<NamedField, void> {
-    if (this.length <= MAX_LISTPACK_FIELDS) return yield* this.liveFields();
-    for (const record of this.key.select(0, this.length)) {
-      const field = toNamedField(record);
-      if (!this.#txn.isExpired(field.expiresAt)) yield field;
-    }
-  }
-
-  liveFields(): NamedField[] {
-    return this.fields().filter(({ expiresAt }) => !this.#txn.isExpired(expiresAt));
+  /** Replies with the fields that have not expired. See `Txn.replyWithRange`. */
+  reply(parts: FieldParts): Reply {
+    const txn = this.#txn;
+    const { key, length } = this;
+    const shape = parts === 'both' ? 'map' : 'array';
+    const write = ({ name, value }: ElementView, out: ReplyPacker): void => {
+      const { bytes } = value;
+      let at = skipVarint(bytes, value.start);
+      if ((bytes[value.start] as number) % 2 === 1) {
+        if (txn.isExpired(getUint56(bytes, at) as EpochMs)) return;
+        at += UINT56_BYTES;
+      }
+      if (parts !== 'values') packMember(name, out);
+      if (parts !== 'names') out.bulk(bytes, at, value.end);
+    };
+    const orderBy = length > MAX_LISTPACK_FIELDS ? undefined : sequenceOf;
+    return txn.replyWithRange(key, { start: 0, end: length, shape, write, orderBy });
   }
 
   #ifLive(field: Field | null): Field | null {

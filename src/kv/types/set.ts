@@ -19,14 +19,22 @@
  *
  * @see docs/internals/collections.md, "Data types"
  */
+import type { Reply } from '../../api/reply.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { mapKey } from '../../common/map-key.js';
+import type { ElementView } from '../../storage/tree/element-view.js';
 import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { type Element, type Key, SET, type Txn } from '../handler/txn.js';
-import { checkMemberName, decodeMember, memberName } from './element-names.js';
+import {
+  checkMemberName,
+  decodeMember,
+  memberInSpan,
+  memberName,
+  packMember,
+} from './element-names.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
 // Redis's default thresholds for its compact encodings.
@@ -128,6 +136,26 @@ export const renumberAsNewSet = (elements: Element[]): Element[] =>
 /** Returns the members for a reply, in the order of `inRedisOrder`. */
 export const decodeMembers = (elements: readonly Element[]): Buffer[] =>
   inRedisOrder(elements).map(({ name }) => decodeMember(name));
+
+/** The integers, which have 64 bits, come before the members with a sequence number. */
+const FIRST_SEQUENCE_ORDER = 2n ** 63n;
+
+/** Gives the order of `inRedisOrder`. */
+function orderOf({ name, value }: ElementView): bigint {
+  return value.length === 0
+    ? (parseInteger(memberInSpan(name)) ?? 0n)
+    : FIRST_SEQUENCE_ORDER + BigInt(getUint56(value.bytes, value.start));
+}
+
+/** Replies with all members of a set. See `Txn.replyWithRange`. */
+export const replyWithMembers = (txn: Txn, key: Key): Reply =>
+  txn.replyWithRange(key, {
+    start: 0,
+    end: key.elementCount,
+    shape: 'set',
+    write: ({ name }, out) => packMember(name, out),
+    orderBy: key.elementCount > MAX_INTSET_MEMBERS ? undefined : orderOf,
+  });
 
 export const SET_TYPE: ValueType<'set'> = {
   name: 'set',

@@ -3,9 +3,12 @@
  * empty index element named by the score and the member. The index follows the members,
  * so a member's rank is that of its index element, minus the number of members.
  */
+import type { ReplyPacker } from '../../api/packed-reply.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import type { ElementView } from '../../storage/tree/element-view.js';
 import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT } from '../handler/errors.js';
+import type { RangeReply } from '../handler/range-reply.js';
 import { type Element, type Key, type Txn, ZSET } from '../handler/txn.js';
 import { checkMemberName, memberName, memberText } from './element-names.js';
 import { fitsListpack, MAX_LISTPACK_MEMBERS, memberCount } from './set.js';
@@ -95,6 +98,18 @@ function decodeIndexRecord({ name }: Pick<Element, 'name'>): ScoredMember {
   for (let i = 0; i < SCORE_BYTES; i++) scratch[i] = name.charCodeAt(1 + i);
   flipScratch(name.charCodeAt(1) < SIGN_BIT);
   return { member: fromByteKey(name.slice(1 + SCORE_BYTES)), score: scratch.readDoubleBE() };
+}
+
+function packIndexMember({ name }: ElementView, out: ReplyPacker): void {
+  out.bulk(name.bytes, name.start + 1 + SCORE_BYTES, name.end);
+}
+
+function packEntry(element: ElementView, out: ReplyPacker): void {
+  const { bytes, start } = element.name;
+  packIndexMember(element, out);
+  for (let i = 0; i < SCORE_BYTES; i++) scratch[i] = bytes[start + 1 + i] as number;
+  flipScratch((scratch[0] as number) < SIGN_BIT);
+  out.score(scratch.readDoubleBE());
 }
 
 /** A view of a key as a sorted set. A missing key is an empty set. */
@@ -252,6 +267,14 @@ export class SortedSet {
   *select(start: number, end: number, reverse = false): Generator<ScoredMember, void> {
     for (const record of this.key.select(...this.#indexRanks(start, end, reverse), reverse))
       yield decodeIndexRecord(record);
+  }
+
+  /** Describes the reply with the entries that `slice` would read. */
+  rangeReply(ranks: Ranks, reverse: boolean, withScores: boolean): RangeReply {
+    const [start, end] = this.#indexRanks(...ranks, reverse);
+    return withScores
+      ? { start, end, reverse, shape: 'pairs', write: packEntry }
+      : { start, end, reverse, shape: 'array', write: packIndexMember };
   }
 
   /** Removes the entries with `start <= rank < end <= size`. */

@@ -22,6 +22,16 @@ export const idTime = (id: StreamId): bigint => id >> 64n;
 export const idSequence = (id: StreamId): bigint => id & MAX_SEQUENCE;
 export const formatId = (id: StreamId): Buffer => bulk(`${idTime(id)}-${idSequence(id)}`);
 
+/** Avoids a bigint for a number that a double holds exactly. */
+function readUint64(bytes: Buffer, offset: number): number | bigint {
+  const value = bytes.readUInt32BE(offset) * 2 ** 32 + bytes.readUInt32BE(offset + 4);
+  return Number.isSafeInteger(value) ? value : bytes.readBigUInt64BE(offset);
+}
+
+/** Like `formatId`, for an encoded ID. */
+export const idText = (bytes: Buffer, offset: number): string =>
+  `${readUint64(bytes, offset)}-${readUint64(bytes, offset + 8)}`;
+
 /** A `DataView` converts a bigint in one step, where the methods of `Buffer` allocate several. */
 const scratch = new DataView(new ArrayBuffer(ID_BYTES));
 

@@ -3,10 +3,22 @@
  * values. Consumer groups are further elements of the same key (see stream-group.ts).
  */
 import { MAX_VALUE_BYTES } from '../../api/limits.js';
+import type { ReplyPacker } from '../../api/packed-reply.js';
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
+import type { ElementView } from '../../storage/tree/element-view.js';
 import { VALUE_TOO_LARGE } from '../handler/errors.js';
+import type { RangeReply } from '../handler/range-reply.js';
 import { type ElementRange, type Key, STREAM, type Txn } from '../handler/txn.js';
-import { idInName, MAX_ID, nameWithId, readId, type StreamId, writeId } from './stream-id.js';
+import {
+  ID_BYTES,
+  idInName,
+  idText,
+  MAX_ID,
+  nameWithId,
+  readId,
+  type StreamId,
+  writeId,
+} from './stream-id.js';
 
 export interface StreamEntry {
   readonly id: StreamId;
@@ -64,6 +76,21 @@ export function decodeFields(value: Uint8Array, txn?: Txn): Uint8Array[] {
     fields.push(bytes.subarray(start, offset));
   }
   return fields;
+}
+
+function packEntry({ name, value }: ElementView, out: ReplyPacker): void {
+  const bytes = asBuffer(value.bytes);
+  let fieldCount = 0;
+  for (let at = value.start; at < value.end; fieldCount++)
+    at += LENGTH_BYTES + bytes.readUInt32BE(at);
+  out.array(2);
+  out.text(idText(asBuffer(name.bytes), name.end - ID_BYTES));
+  out.array(fieldCount);
+  for (let at = value.start; at < value.end; ) {
+    const start = at + LENGTH_BYTES;
+    at = start + bytes.readUInt32BE(at);
+    out.bulk(bytes, start, at);
+  }
 }
 
 export function decodeStreamHeader(value: Uint8Array) {
@@ -180,10 +207,13 @@ export class Stream {
     });
   }
 
-  /** Like `entries`, but lazy. */
-  *iterate(start = 0n, end = MAX_ID, limit = Infinity, reverse = false): Generator<StreamEntry> {
-    const elements = this.key.range({ ...idRange(ENTRY_PREFIX, start, end, limit), reverse });
-    for (const { name, value } of elements) yield this.#decode(idInName(name), value);
+  /** Describes the reply with the entries that `entries` would return. */
+  rangeReply(firstId: StreamId, lastId: StreamId, limit: number, reverse = false): RangeReply {
+    const { from, to } = idRange(ENTRY_PREFIX, firstId, lastId, limit);
+    const [low, high] = [this.key.rank(from), this.key.rank(to)];
+    const start = reverse ? Math.max(low, high - limit) : low;
+    const end = reverse ? high : Math.min(high, low + limit);
+    return { start, end, reverse, shape: 'array', write: packEntry };
   }
 
   lastEntry(): StreamEntry | null {

@@ -322,6 +322,7 @@ export class ReadQueue {
         hasWaitedForLocks: (read.lockWaits ?? 0) > 0,
         deadline: read.deadline,
         trace: read.trace,
+        openSink: read.openSink,
         runCommand: this.#context.scheduler.runCommand,
       });
     } catch (error) {

@@ -1,5 +1,6 @@
 /** A replica's request types, and what its parts need from the node and from each other. */
 
+import type { ReplySink } from '../../api/reply.js';
 import type { ReadConsistency } from '../../api/request.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';
@@ -42,6 +43,8 @@ export interface PendingRead {
   readonly waitUntil?: MonoMs;
   /** How often the read has waited for locks on this replica. */
   readonly lockWaits?: number;
+  /** See `Routed.openSink`. */
+  readonly openSink?: (() => ReplySink) | undefined;
   readonly trace?: Trace | undefined;
   readonly done: ResultCallback;
 }

@@ -7,8 +7,14 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isArrayReply, type ReplyPart, toPairs } from '../../api/reply.js';
-import type { ReplySink } from '../../cluster/router/types.js';
+import { chunkInProtocol } from '../../api/packed-reply.js';
+import {
+  isArrayReply,
+  PackedReply,
+  type ReplyPart,
+  type ReplySink,
+  toPairs,
+} from '../../api/reply.js';
 import { RkvError } from '../../common/errors.js';
 import { syncFileData } from '../../common/file-handle.js';
 import type { ClientSlot } from '../../server/client-pool.js';
@@ -98,6 +104,13 @@ export class ReplySpool implements ReplySink {
     if (part instanceof Uint8Array) {
       this.#shape = 'string';
       return part;
+    }
+    if (part instanceof PackedReply) {
+      const { shape, itemCount } = part;
+      this.#shape = shape;
+      this.#itemCount += itemCount;
+      const chunks = part.chunks.map((chunk) => chunkInProtocol(shape, chunk, this.#protocol));
+      return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
     }
     const { kind, items } = isArrayReply(part) ? { kind: 'array' as const, items: part } : part;
     this.#shape = kind;

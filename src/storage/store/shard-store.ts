@@ -10,7 +10,7 @@ import type { Clock } from '../../common/clock.js';
 import type { EpochMs } from '../../common/time.js';
 import type { BucketRange, Descriptor, Span } from '../../shard/descriptor.js';
 import { type GroupId, META_GROUP, type Revision, type StoragePrefix } from '../../shard/ids.js';
-import type { Page, PageRef, PageVersion } from '../tree/page.js';
+import type { Page, PageRef, PageVersion, TreeRoot } from '../tree/page.js';
 import type { TreeChange } from '../tree/tree.js';
 import {
   reportCorruption,
@@ -42,6 +42,7 @@ import type {
   KeyRef,
   NewKeyRecord,
   PageAddress,
+  PinnedTree,
   PrefetchRequest,
   ScanPage,
   ScanRange,
@@ -243,6 +244,23 @@ export class ShardStore implements ShardState, ShardAccess {
 
   cachedPage(tree: TreeRef, version: PageVersion): Cached<Page> {
     return this.#findPage(tree, version, () => undefined);
+  }
+
+  pinTree(tree: TreeRef, root: TreeRoot): PinnedTree {
+    const { pages, points } = this.context;
+    const stored = this.#storedTree(tree);
+    const pin = pages.pin(stored, root);
+    const readers = { memory: () => undefined, 'no-wait': points.tryGet, disk: points.get };
+    const isOwned = (): boolean =>
+      !this.detached && this.prefixForBucket(tree.bucket) === stored.storagePrefix;
+    return {
+      find: (page, reach) =>
+        isOwned()
+          ? (pin.replaced.get(page.id) ?? this.#findPage(tree, page, readers[reach]))
+          : null,
+      warm: (ids) => this.warmPages(ids.map((id) => ({ tree, id }))),
+      release: () => pages.unpin(pin),
+    };
   }
 
   #findPage(tree: TreeRef, version: PageVersion, read: ReadRecord): Cached<Page> {

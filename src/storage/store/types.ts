@@ -76,6 +76,21 @@ export interface PrefetchRequest extends KeyRef {
 /** Result of an in-memory lookup: undefined if not loaded, null if known not to exist. */
 export type Cached<T> = T | null | undefined;
 
+/** Reads one version of a tree while writes continue. */
+export interface PinnedTree {
+  /**
+   * Returns a page, or null if this version of it is gone, or the replica has lost the bucket.
+   *
+   * @param reach - Where to look. Unless that is `disk`, undefined means that the page must be loaded.
+   * @throws {RkvError} `CORRUPT` if the stored page fails its checksum.
+   */
+  find(page: PageVersion, reach: 'memory' | 'no-wait' | 'disk'): Cached<Page>;
+  /** See `ShardState.warmPages`. */
+  warm(pageIds: readonly number[]): Promise<void>;
+  /** Call once. */
+  release(): void;
+}
+
 /** One replica's data: an in-memory overlay on top of the store. */
 export interface ShardState {
   readonly descriptor: Descriptor;
@@ -152,6 +167,8 @@ export interface ShardState {
   tryPage(tree: TreeRef, page: PageVersion): Cached<Page>;
   /** Like `tryPage`, but never reads from the store. */
   cachedPage(tree: TreeRef, page: PageVersion): Cached<Page>;
+  /** Keeps the pages of a tree's current root that later writes replace, as far as memory allows. */
+  pinTree(tree: TreeRef, root: TreeRoot): PinnedTree;
   /** Applies a change to a tree's pages. Its root must be put in the same log entry. */
   writePages(tree: TreeRef, change: TreeChange): void;
 

@@ -61,7 +61,7 @@ it.each<[string, Command, Command[]]>([
   ],
   ['a SET in a range', command('set', 'a1', '1'), [script('eval_ro', "redis.call('keys', 'a*')")]],
   ["a SET of the readers' second key", command('set', 'a', '1'), [script('eval_ro', '', 'a', 'b')]],
-  ['a push to a large list', command('rpush', 'list', 'y'), [command('lrange', 'list', '0', '-1')]],
+  ['a push to a large list', command('rpush', 'list', 'y'), [command('sort_ro', 'list', 'ALPHA')]],
   ['a cross-shard write', command('mset', 'a', '1', 'b', '1'), [reader('a'), reader('b')]],
   ['a long write', script('eval', "redis.call('set', KEYS[1], 1)", 'a'), [reader('a')]],
   ['FLUSHDB', command('flushdb'), [reader('a'), reader('b')]],

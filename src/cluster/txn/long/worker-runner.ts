@@ -11,6 +11,7 @@ import {
   isErrorReply,
   isGroupResult,
   type ReplyPart,
+  type ReplySink,
   type Result,
   type SingleResult,
   toRecorded,
@@ -27,7 +28,6 @@ import { decodeReply, readResultInSteps } from '../../../kv/entry/reply.js';
 import { lockMemory } from '../../../kv/locks/lock-table.js';
 import { groupRequest, type Request, type SingleRequest } from '../../../kv/request.js';
 import { encodeRequestInSteps } from '../../peers/forward-codec.js';
-import type { ReplySink } from '../../router/types.js';
 import type { AttemptDeps } from '../attempt.js';
 import {
   LONG_OPERATION_TIMEOUT_MS,

@@ -20,6 +20,7 @@ import {
   pageMemory,
   references,
   type TreePage,
+  type TreeRoot,
   tailRef,
   type ValuePage,
   valueRef,
@@ -69,9 +70,19 @@ interface Slot {
   wasUsed: boolean;
 }
 
+/** Keeps the pages of one version of a tree when writes replace them. */
+export interface Pin {
+  readonly keyPrefix: ByteKey;
+  readonly root: TreeRoot;
+  /** By page ID. */
+  readonly replaced: Map<number, Page>;
+}
+
 const DELETED_PAGE_BYTES = 100;
 /** The cache keeps this share of its budget however many pages are unflushed. */
 const MIN_CLEAN_SHARE = 1 / 2;
+/** All pins together may take this share of the cache's budget. */
+const MAX_PINNED_SHARE = 1 / 4;
 /** Eviction frees this share of the cache, so that it runs rarely. */
 const EVICTED_SHARE = 1 / 8;
 
@@ -112,6 +123,9 @@ export class PageStore {
   #flushing: readonly Slot[] = [];
   #cleanBytes = 0;
   #unflushedBytes = 0;
+  /** By key prefix. */
+  readonly #pins = new Map<ByteKey, Set<Pin>>();
+  #pinnedBytes = 0;
   /** Size of the pages that the next flush will write. */
   dirtyBytes = 0;
   /** Lookups since the start. */
@@ -126,9 +140,9 @@ export class PageStore {
     this.#evict();
   }
 
-  /** Memory used by clean pages. */
+  /** Memory used by clean and pinned pages. */
   get cachedBytes(): number {
-    return this.#cleanBytes;
+    return this.#cleanBytes + this.#pinnedBytes;
   }
 
   /**
@@ -175,6 +189,21 @@ export class PageStore {
       } else garbage.push(ref);
     }
     return garbage;
+  }
+
+  /** @param root - The tree's applied root. */
+  pin(stored: StoredTree, root: TreeRoot): Pin {
+    const { keyPrefix } = this.#open(stored);
+    const pin = { keyPrefix, root, replaced: new Map<number, Page>() };
+    this.#pins.set(keyPrefix, (this.#pins.get(keyPrefix) ?? new Set<Pin>()).add(pin));
+    return pin;
+  }
+
+  unpin(pin: Pin): void {
+    const pins = this.#pins.get(pin.keyPrefix);
+    pins?.delete(pin);
+    if (pins?.size === 0) this.#pins.delete(pin.keyPrefix);
+    for (const page of pin.replaced.values()) this.#pinnedBytes -= pageMemory(page);
   }
 
   /** Captures the pages that a store snapshot taken now may lack. Their keys are built only if needed. */
@@ -277,7 +306,19 @@ export class PageStore {
     slot.page = page;
   }
 
+  /** Hands a page that is about to be replaced to the pins whose version of the tree has it. */
+  #keepForPins({ tree, id, page, bytes }: Slot): void {
+    if (page === null) return;
+    for (const { root, replaced } of this.#pins.get(tree.keyPrefix) ?? []) {
+      const isInVersion = id < root.nextPageId && page.version <= root.version;
+      if (!isInVersion || this.#pinnedBytes + bytes > MAX_PINNED_SHARE * this.#maxBytes) continue;
+      replaced.set(id, page);
+      this.#pinnedBytes += bytes;
+    }
+  }
+
   #change(slot: Slot, page: Page | null): void {
+    if (this.#pins.size > 0) this.#keepForPins(slot);
     const pending = slot.state === 'dirty' ? slot.bytes : 0;
     if (page === null && slot.isNew) {
       this.#remove(slot);
@@ -313,7 +354,8 @@ export class PageStore {
   }
 
   #evict(): void {
-    const limit = Math.max(this.#maxBytes - this.#unflushedBytes, MIN_CLEAN_SHARE * this.#maxBytes);
+    const room = Math.max(this.#maxBytes - this.#unflushedBytes, MIN_CLEAN_SHARE * this.#maxBytes);
+    const limit = Math.max(room - this.#pinnedBytes, 0);
     if (this.#cleanBytes <= limit) return;
     const queue = this.#evictionQueue;
     let hand = 0;
