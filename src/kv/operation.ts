@@ -33,7 +33,7 @@ import type { Absence, SourceKey } from './handler/source.js';
 import type { Request } from './request.js';
 import type { AggregatePart, ShardOptions } from './search/aggregate/plan.js';
 import type { SearchResult, TextStatistics, Window } from './search/types.js';
-import type { HistoryPage, HistoryQuery } from './watch/records.js';
+import type { HistoryPage, HistoryQuery } from './watch/query.js';
 import type { SelectorId } from './watch/selector.js';
 
 export interface BucketItem {

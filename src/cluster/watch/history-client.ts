@@ -5,7 +5,7 @@ import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
-import type { HistoryPage } from '../../kv/watch/records.js';
+import type { HistoryPage } from '../../kv/watch/query.js';
 import { type SelectorId, selectorBuckets } from '../../kv/watch/selector.js';
 import type { Cursor } from './token.js';
 import type { WatchServiceDeps } from './types.js';

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import { fromByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
-import type { Progress } from '../../kv/watch/records.js';
+import type { Progress } from '../../kv/watch/query.js';
 import { type SelectorId, selectorBuckets } from '../../kv/watch/selector.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 

@@ -10,14 +10,9 @@ import { fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import { changeBytes } from '../../kv/watch/history.js';
-import {
-  type Change,
-  comparePositions,
-  endOfRevision,
-  eventBucket,
-  type HistoryPage,
-  type PageEvent,
-} from '../../kv/watch/records.js';
+import { comparePositions, endOfRevision, eventBucket } from '../../kv/watch/position.js';
+import type { HistoryPage, PageEvent } from '../../kv/watch/query.js';
+import type { Change } from '../../kv/watch/records.js';
 import {
   overlaps,
   type SelectorId,

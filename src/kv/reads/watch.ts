@@ -5,15 +5,9 @@ import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { changeBytes, putChange, type WatchHistory } from '../watch/history.js';
-import {
-  comparePositions,
-  endOfRevision,
-  eventBucket,
-  type HistoryEvent,
-  type HistoryPage,
-  type HistoryQuery,
-  type PageEvent,
-} from '../watch/records.js';
+import { comparePositions, endOfRevision, eventBucket } from '../watch/position.js';
+import type { HistoryPage, HistoryQuery, PageEvent } from '../watch/query.js';
+import type { HistoryEvent } from '../watch/records.js';
 import { overlaps, parseSelector, type Selector } from '../watch/selector.js';
 import { nextCursor, type ScanLimits } from './scan.js';
 

@@ -22,14 +22,11 @@ import { BUCKETS } from '../../shard/slot.js';
 import type { ShardState } from '../../storage/store/types.js';
 import type { DatabaseClear, KeyWrite, WatchRegistration, WriteBatch } from '../entry/types.js';
 import { NONE, STRING } from '../handler/txn.js';
+import { comparePositions, endOfRevision, eventBucket, type Position } from './position.js';
 import {
   type Change,
-  comparePositions,
   EVENT_CODEC,
-  endOfRevision,
-  eventBucket,
   type HistoryEvent,
-  type Position,
   REGISTRATION_CODEC,
   type Registration,
 } from './records.js';

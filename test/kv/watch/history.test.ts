@@ -6,7 +6,7 @@ import {
   MAX_WATCH_VALUE_BYTES,
 } from '../../../src/api/watch.js';
 import { MAX_VISITED_EVENTS, readHistory } from '../../../src/kv/reads/watch.js';
-import { endOfRevision, type Position } from '../../../src/kv/watch/records.js';
+import { endOfRevision, type Position } from '../../../src/kv/watch/position.js';
 import { Driver } from '../driver.js';
 
 const TTL_MS = 60_000;

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { SCAN_LIMITS } from '../../../src/kv/reads/scan.js';
 import { readInitialState } from '../../../src/kv/reads/watch.js';
-import { endOfRevision } from '../../../src/kv/watch/records.js';
+import { endOfRevision } from '../../../src/kv/watch/position.js';
 import { Driver } from '../driver.js';
 
 it('lists a key that expires while the scan is queued, since a transaction may renew it', async () => {
