@@ -347,32 +347,57 @@ export type OperationKind = Operation['kind'];
 export type IndexOperation = Extract<Operation, IndexRead>;
 export type OperationOf<Kind extends OperationKind> = Extract<Operation, { kind: Kind }>;
 
-/** Whether each kind is evaluated by the leader, like a write. */
-const IS_WRITE = {
-  lock: true,
-  'read-keys': false,
-  'scan-keys': false,
-  'walk-keys': false,
-  'count-keys': false,
-  stage: true,
-  prepare: true,
-  resolve: true,
-  inquire: true,
-  forget: true,
-  'restore-start': true,
-  'restore-load': true,
-  'restore-end': true,
-  'watch-register': true,
-  'watch-read': false,
-  search: false,
-  'index-statistics': false,
-  aggregate: false,
-  'tag-values': false,
-  'index-info': false,
-  'index-keys': false,
-} as const satisfies Record<OperationKind, boolean>;
+/**
+ * The leader evaluates both kinds of write. If a try of a `write` goes unanswered, its outcome is
+ * unknown. Repeating an `idempotent-write` is harmless, so it never reports `OUTCOME_UNKNOWN`.
+ */
+export type Access = 'read' | 'write' | 'idempotent-write';
 
-export const isOperationKind = (kind: string): boolean => Object.hasOwn(IS_WRITE, kind);
+interface OperationTraits {
+  readonly access: Access;
+  /** See `isTxnOperation`. */
+  readonly isTxnStep: boolean;
+  /** See `failsWhenBusy`. */
+  readonly failsWhenBusy: boolean;
+  /** See `needsWholeShard`. */
+  readonly needsWholeShard: boolean;
+}
+
+const READ = {
+  access: 'read',
+  isTxnStep: false,
+  failsWhenBusy: false,
+  needsWholeShard: false,
+} as const;
+const QUERY = { ...READ, needsWholeShard: true } as const;
+const WRITE = { ...READ, access: 'idempotent-write' } as const;
+const TXN_STEP = { ...WRITE, isTxnStep: true } as const;
+
+const OPERATIONS: Readonly<Record<OperationKind, OperationTraits>> = {
+  lock: { ...TXN_STEP, failsWhenBusy: true },
+  'read-keys': { ...READ, failsWhenBusy: true },
+  'scan-keys': READ,
+  'walk-keys': READ,
+  'count-keys': READ,
+  stage: TXN_STEP,
+  prepare: { ...TXN_STEP, access: 'write' },
+  resolve: TXN_STEP,
+  inquire: TXN_STEP,
+  forget: TXN_STEP,
+  'restore-start': WRITE,
+  'restore-load': WRITE,
+  'restore-end': WRITE,
+  'watch-register': WRITE,
+  'watch-read': READ,
+  search: QUERY,
+  'index-statistics': QUERY,
+  aggregate: QUERY,
+  'tag-values': QUERY,
+  'index-info': QUERY,
+  'index-keys': READ,
+};
+
+export const isOperationKind = (kind: string): boolean => Object.hasOwn(OPERATIONS, kind);
 
 /** Anything that a shard executes. */
 export type ShardWork = Request | Operation;
@@ -384,22 +409,23 @@ export const isIndexOperation = (work: ShardWork): work is IndexOperation =>
   'catalogRevision' in work;
 
 /** Whether the work's buckets must be exactly one shard's, so that its answer is one snapshot of that shard. */
-export const needsWholeShard = (
-  work: ShardWork,
-): work is Exclude<IndexOperation, { kind: 'index-keys' }> =>
-  isIndexOperation(work) && work.kind !== 'index-keys';
+export const needsWholeShard = (work: ShardWork): work is IndexOperation =>
+  !isRequest(work) && OPERATIONS[work.kind].needsWholeShard;
 
-/** Whether the work is an operation of a cross-shard transaction. */
-export const isTxnOperation = ({ kind }: ShardWork): boolean =>
-  kind === 'lock' ||
-  kind === 'stage' ||
-  kind === 'prepare' ||
-  kind === 'resolve' ||
-  kind === 'inquire' ||
-  kind === 'forget';
+/** Whether the work is a step of a cross-shard transaction's protocol, from its lock to its cleanup. */
+export const isTxnOperation = (work: ShardWork): boolean =>
+  !isRequest(work) && OPERATIONS[work.kind].isTxnStep;
 
-export const isWriteWork = (work: ShardWork): boolean =>
-  isRequest(work) ? work.isWrite : IS_WRITE[work.kind];
+/** Whether the sender gives up when a long command holds the keys, so that it can release its other locks. */
+export const failsWhenBusy = (work: ShardWork): boolean =>
+  !isRequest(work) && OPERATIONS[work.kind].failsWhenBusy;
+
+export function accessOf(work: ShardWork): Access {
+  if (!isRequest(work)) return OPERATIONS[work.kind].access;
+  return work.isWrite ? 'write' : 'read';
+}
+
+export const isWriteWork = (work: ShardWork): boolean => accessOf(work) !== 'read';
 
 /** The buckets of work that addresses a range of them instead of keys. */
 export const bucketRange = (work: ShardWork): BucketRange | undefined =>

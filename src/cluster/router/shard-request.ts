@@ -30,9 +30,11 @@ import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase, type PhaseTimes } from '../../common/trace.js';
 import {
+  type Access,
+  accessOf,
   bucketRange,
+  failsWhenBusy,
   isRequest,
-  isWriteWork,
   needsWholeShard,
   type ShardWork,
 } from '../../kv/operation.js';
@@ -104,8 +106,7 @@ export class ShardRequest {
   readonly #otherBuckets: readonly number[];
   readonly #parent: Handover | null;
   readonly #done: (response: ShardResponse) => void;
-  /** Repeating an idempotent write is harmless, so it never reports `OUTCOME_UNKNOWN`. */
-  readonly #access: 'read' | 'write' | 'idempotent-write';
+  readonly #access: Access;
   readonly #replicas: ReplicaSelector;
   /** The ID that this node has allocated for a write that arrived without one. */
   #nodeRequestId: { readonly session: NodeSession; readonly requestId: RequestId } | null = null;
@@ -150,9 +151,7 @@ export class ShardRequest {
     this.#done = done;
     this.#replicas = new ReplicaSelector(context.routing, routed);
     this.#mayBeApplied = parent?.mayBeApplied === true;
-    const { work } = routed;
-    if (!isWriteWork(work)) this.#access = 'read';
-    else this.#access = isRequest(work) || work.kind === 'prepare' ? 'write' : 'idempotent-write';
+    this.#access = accessOf(routed.work);
   }
 
   /** Whether a try of the write got no answer. */
@@ -505,8 +504,7 @@ export class ShardRequest {
   #onBusy(): void {
     const { work, onLong } = this.#routed;
     const { clock, maxBusyMs } = this.#context.routing;
-    const isForAttempt = work.kind === 'lock' || work.kind === 'read-keys';
-    if (isForAttempt || this.#busyMs >= maxBusyMs()) {
+    if (failsWhenBusy(work) || this.#busyMs >= maxBusyMs()) {
       this.#finish(this.#isOutcomeUnknown ? this.#deadlineError() : BUSY);
       return;
     }
