@@ -105,10 +105,20 @@ export class SubscriberPresence {
   }
 
   /**
+   * Returns this node, and the peers that a message or a question about subscribers must reach.
+   *
+   * @param coversTracking - Whether it may concern `TRACKING_CHANNEL`, whose subscribers set no flag.
+   */
+  nodesToAsk(coversTracking: boolean): NodeId[] {
+    const peers = coversTracking ? this.#deps.livePeers() : this.#peersWithSubscribers();
+    return [this.#deps.messenger.node, ...peers];
+  }
+
+  /**
    * Returns the live peers that may have subscribers. After a stall of this node, that is all of them:
    * a peer may have confirmed a subscription whose announcement this node has yet to read.
    */
-  peersWithSubscribers(): readonly NodeId[] {
+  #peersWithSubscribers(): readonly NodeId[] {
     const peers = this.#deps.livePeers();
     const now = this.#deps.clock.monotonic();
     if (this.#isTickOverdue(now) || now < this.#ignoresFlagsUntil) return peers;

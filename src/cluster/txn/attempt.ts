@@ -50,7 +50,9 @@ export interface AttemptDeps {
   readonly scheduler: StepRunner;
   readonly runCommand: RunCommand;
   readonly flushMarks: Pick<FlushMarks, 'isNeeded' | 'waitForMark'>;
-  readonly pubsub: Pick<PubSub, 'publish' | 'countReceivers'>;
+  readonly pubsub: Pick<PubSub, 'publish'> & {
+    readonly queries: Pick<PubSub['queries'], 'countReceivers'>;
+  };
 }
 
 export type AcquireFetch = Extract<Fetch, { kind: 'start' | 'acquire' }>;
@@ -207,7 +209,7 @@ export abstract class Attempt {
       case 'reread':
         return { results: await this.reread(fetch.items) };
       case 'count-receivers':
-        return { receivers: await this.deps.pubsub.countReceivers(fetch.channels) };
+        return { receivers: await this.deps.pubsub.queries.countReceivers(fetch.channels) };
       case 'query':
         return this.query(fetch.query);
       case 'rerun':

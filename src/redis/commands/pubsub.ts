@@ -131,7 +131,7 @@ async function listChannels(call: LocalCall, kind: SubscriptionKind): Promise<vo
   const subcommand = kind === 'shard' ? 'SHARDCHANNELS' : 'CHANNELS';
   if (extra !== undefined) throw new CommandError(wrongArgumentsText('PUBSUB', subcommand));
   checkNameLengths(call.args);
-  const names = await call.context.pubsub.listNames([kind, pattern ?? null], scope(call));
+  const names = await call.context.pubsub.queries.listNames([kind, pattern ?? null], scope(call));
   await writeInChunks(call, names.size, names, (chunk, items) => {
     for (const name of chunk) items.bulk(bulk(name));
   });
@@ -141,7 +141,10 @@ async function listCounts(call: LocalCall, kind: SubscriptionKind): Promise<void
   const { args, context } = call;
   checkNameLengths(args);
   await writeInChunks(call, 2 * args.length, args, async (chunk, items) => {
-    const counts = await context.pubsub.countSubscribers([kind, chunk.map(toByteKey)], scope(call));
+    const counts = await context.pubsub.queries.countSubscribers(
+      [kind, chunk.map(toByteKey)],
+      scope(call),
+    );
     for (const [i, name] of chunk.entries()) {
       items.bulk(name);
       items.integer(counts[i] as number);
@@ -171,7 +174,7 @@ const PUBSUB = container({
     numpat: {
       summary: 'Counts the distinct patterns that have subscribers.',
       handle: async (call) =>
-        (await call.context.pubsub.listNames(['pattern', null], scope(call))).size,
+        (await call.context.pubsub.queries.listNames(['pattern', null], scope(call))).size,
     },
     'shardchannels [<pattern>]': {
       since: '7.0.0',

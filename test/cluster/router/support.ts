@@ -138,7 +138,7 @@ export function setup() {
     scriptLog: () => undefined,
     pubsub: {
       publish: async () => 0,
-      countReceivers: async () => [],
+      queries: { countReceivers: async () => [] },
       isCutOffFromSubscribers: () => false,
     },
     scheduler: new RequestScheduler(systemClock),

@@ -56,7 +56,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
   const deps: AttemptDeps = {
     revisions: new KnownRevisions(),
     resolver: null as never,
-    pubsub: { publish: async () => 0, countReceivers: async () => [] },
+    pubsub: { publish: async () => 0, queries: { countReceivers: async () => [] } },
     routing: {
       grace: { deadline: () => 0 },
       clock,

@@ -117,8 +117,10 @@ it('refuses to list too many channels, but lists those that match a pattern', as
   const { subscriber } = connect(pubsub.subscriptions);
   for (const name of numbered(MAX_REPLY_ELEMENTS + 1))
     pubsub.subscriptions.add('channel', name, subscriber);
-  await expect(pubsub.listNames(['channel', null], 'node')).rejects.toThrow(/at most 250000/);
-  expect((await pubsub.listNames(['channel', bulk('1234?')], 'node')).size).toBe(10);
+  await expect(pubsub.queries.listNames(['channel', null], 'node')).rejects.toThrow(
+    /at most 250000/,
+  );
+  expect((await pubsub.queries.listNames(['channel', bulk('1234?')], 'node')).size).toBe(10);
 });
 
 describe('a command with many names', () => {
