@@ -5,9 +5,10 @@
 
 import { parseEventFlags } from '../api/keyspace-events.js';
 import { type MemoryStatus, NO_ADDRESSES } from '../api/status.js';
-import { ArchiveService } from '../cluster/backup/archive-service.js';
+import { ArchiverLease } from '../cluster/backup/archiver-lease.js';
 import { BackupService } from '../cluster/backup/backup-service.js';
 import { ChangeBuffer } from '../cluster/backup/change-buffer.js';
+import { ChangeFeed } from '../cluster/backup/change-feed.js';
 import { FlushMarks } from '../cluster/backup/flush-marks.js';
 import { RestoreService } from '../cluster/backup/restore-service.js';
 import { Balancer } from '../cluster/balancer/balancer.js';
@@ -375,11 +376,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     keyChanges.onApplied(group, batches);
   });
   closers.push(() => blocking.close());
-  const archive = new ArchiveService(
-    { ...cluster, messenger, flushMarks, randomBytes },
-    changeBuffer,
-  );
-  closers.push(() => archive.close());
+  const changeFeed = new ChangeFeed({ ...cluster, messenger, flushMarks }, changeBuffer);
+  closers.push(() => changeFeed.close());
   environment.observer?.blocking?.(blocking);
   environment.observer?.longCommands?.(longCommands);
   const watch = new WatchService({
@@ -418,7 +416,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   closers.push(() => backup.close());
   const diagnostics = new Diagnostics(cluster, messenger, slowRequests, context.auditLogger);
   const admin = createAdmin(cluster, router, balancer, {
-    archive,
+    archiverLease: new ArchiverLease({ ...cluster, randomBytes }, changeFeed),
+    changeFeed,
     backup,
     restore,
     diagnostics,
@@ -498,7 +497,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       await transport.close();
       await storage.close();
       await saveChanges(context, local, changeBuffer);
-      await archive.close();
+      await changeFeed.close();
       await context.dataDir.release();
     },
   };

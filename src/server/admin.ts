@@ -12,8 +12,9 @@ import type {
   SlowlogQuery,
 } from '../api/diagnostics.js';
 import type { ClusterStatus, Finding, ShardStatus, Topology } from '../api/status.js';
-import type { ArchiveService } from '../cluster/backup/archive-service.js';
+import type { ArchiverLease } from '../cluster/backup/archiver-lease.js';
 import type { BackupService } from '../cluster/backup/backup-service.js';
+import type { ChangeFeed } from '../cluster/backup/change-feed.js';
 import type { RestoreService } from '../cluster/backup/restore-service.js';
 import type { JobService } from '../cluster/jobs/job-service.js';
 import type { ClusterSettings } from '../cluster/settings.js';
@@ -56,7 +57,8 @@ export interface Admin {
   readonly longCommands: Pick<LongCommandService, keyof LongCommandService>;
   readonly diagnostics: RedisDiagnostics;
   readonly backup: Pick<BackupService, 'open' | 'read' | 'release' | 'record' | 'mark'>;
-  readonly archive: Pick<ArchiveService, 'renew' | 'forget' | 'read'>;
+  readonly archiverLease: Pick<ArchiverLease, 'renew' | 'forget'>;
+  readonly changeFeed: Pick<ChangeFeed, 'read'>;
   readonly restore: Pick<RestoreService, 'get' | 'start' | 'load' | 'finish' | 'abort'>;
   balance(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus>;
   /** Returns a drained node to service. */

@@ -38,7 +38,14 @@ export function createAdmin(
   balancer: Balancer,
   services: Pick<
     Admin,
-    'archive' | 'backup' | 'restore' | 'longCommands' | 'diagnostics' | 'settings' | 'indexes'
+    | 'archiverLease'
+    | 'changeFeed'
+    | 'backup'
+    | 'restore'
+    | 'longCommands'
+    | 'diagnostics'
+    | 'settings'
+    | 'indexes'
   >,
 ): Admin {
   const watchers = new Set<(topology: Topology) => void>();

@@ -41,7 +41,8 @@ function unaryHandlers(
   admin: Admin,
   users: UserService,
 ): { [Name in keyof Methods]: Handler<Methods[Name]> } {
-  const { settings, longCommands, diagnostics, jobs, archive, backup, restore } = admin;
+  const { settings, longCommands, diagnostics, jobs, archiverLease, changeFeed, backup, restore } =
+    admin;
   return {
     status: async (_, timeoutMs, caller) =>
       visibleStatus(caller, await admin.status(timeoutMs), admin),
@@ -89,10 +90,10 @@ function unaryHandlers(
     readBackup: async (request) => ({ chunk: (await backup.read(request)) ?? EMPTY_BYTES }),
     releaseBackup: async ({ id }) => backup.release(id),
     recordBackup: (_, timeoutMs) => backup.record(timeoutMs),
-    renewArchive: (request, timeoutMs) => archive.renew(request, timeoutMs),
-    forgetArchive: (_, timeoutMs) => archive.forget(timeoutMs),
+    renewArchive: (request, timeoutMs) => archiverLease.renew(request, timeoutMs),
+    forgetArchive: (_, timeoutMs) => archiverLease.forget(timeoutMs),
     markArchive: ({ pauseMs }) => backup.mark(pauseMs),
-    readChanges: (request, timeoutMs) => archive.read(request, timeoutMs),
+    readChanges: (request, timeoutMs) => changeFeed.read(request, timeoutMs),
     async startRestore(request, timeoutMs) {
       const { id, phase } = await restore.start(request, timeoutMs);
       return { id, isLoaded: phase !== 'loading' };

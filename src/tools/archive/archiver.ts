@@ -28,8 +28,8 @@
  */
 import type { Mark } from '../../api/archive.js';
 import type { OpenedBackup } from '../../api/backup.js';
-import { FULL_REPLY_BYTES } from '../../cluster/backup/archive-service.js';
 import { writeBackup } from '../../cluster/backup/backup-stream.js';
+import { FULL_REPLY_BYTES } from '../../cluster/backup/change-feed.js';
 import { Position } from '../../cluster/backup/position.js';
 import { sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';

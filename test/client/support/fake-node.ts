@@ -211,7 +211,8 @@ export async function startFakeNode(
     uncordonNode: async () => undefined,
     removeNode: async () => undefined,
     backup: {} as Admin['backup'],
-    archive: {} as Admin['archive'],
+    archiverLease: {} as Admin['archiverLease'],
+    changeFeed: {} as Admin['changeFeed'],
     restore: {} as Admin['restore'],
     localRead: async (database, key) =>
       store.keyspace.execute({ name: 'get', database, args: [key] }) as Uint8Array | null,

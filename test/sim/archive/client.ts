@@ -27,14 +27,14 @@ export class ArchiveClient {
 
   readonly archive: Calls['archive'] = {
     renew: async (request, ms) => {
-      const version = await this.#call(({ archive }) => archive.renew(request, ms), ms);
+      const version = await this.#call(({ archiverLease }) => archiverLease.renew(request, ms), ms);
       this.lastPointAt = request.lastPointAt ?? 0;
       return version;
     },
     mark: (pauseMs, ms) => this.#call(({ backup }) => backup.mark(pauseMs), ms),
-    read: (request, ms) => this.#call(({ archive }) => archive.read(request, ms), ms),
+    read: (request, ms) => this.#call(({ changeFeed }) => changeFeed.read(request, ms), ms),
     openBackup: (ms) => this.#call(({ backup }) => backup.open(ms), ms),
-    forget: () => this.#call(({ archive }) => archive.forget(TIMEOUT_MS)),
+    forget: () => this.#call(({ archiverLease }) => archiverLease.forget(TIMEOUT_MS)),
   };
   readonly backup: Calls['backup'] = {
     read: (request) => this.#call(({ backup }) => backup.read(request)),

@@ -1,18 +1,12 @@
 /**
- * Serves the archiver: its lease, and the change records of the whole cluster. A node keeps no state
- * about a reader, so the archiver may send each call to a different one.
+ * Serves the change records of the whole cluster to the archiver. A node keeps no state about a
+ * reader, so the archiver may send each call to a different one.
  *
- * @see docs/internals/archive.md
+ * @see docs/internals/archive.md#the-change-feed
  */
-import {
-  type FeedVersion,
-  MAX_DAMAGE_LENGTH,
-  type ReadChangesReply,
-  type ReadChangesRequest,
-  type RenewArchiveRequest,
-} from '../../api/archive.js';
+import type { FeedVersion, ReadChangesReply, ReadChangesRequest } from '../../api/archive.js';
 import type { RangeRevision } from '../../api/backup.js';
-import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
+import { EMPTY_BYTES } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
@@ -20,20 +14,16 @@ import { META_GROUP, type NodeId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
 import { settingsVersion } from '../metadata/cluster-metadata.js';
-import { readLatestMetadata } from '../metadata/linearizable-read.js';
-import { accepted } from '../metadata/meta-client.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
 import type { ChangeBuffer } from './change-buffer.js';
 import { readRecords } from './change-record.js';
 import { ChangeRecorder } from './change-recorder.js';
-import { withUid } from './cluster-uid.js';
 import type { FlushMarks } from './flush-marks.js';
 import { Position } from './position.js';
 
 interface Deps extends ClusterContext {
   readonly messenger: Messenger;
   readonly flushMarks: Pick<FlushMarks, 'onPoll'>;
-  readonly randomBytes: (length: number) => Uint8Array;
 }
 
 /** What one node can contribute after a position. */
@@ -55,7 +45,6 @@ export const FULL_REPLY_BYTES = 2 * 1024 * 1024;
 const OFFER_TIMEOUT_MS = 1000;
 /** Waiting for the slowest node in every call would limit the rate of the whole feed. */
 const PROMPT_OFFER_MS = 50;
-const MAX_OWNER_LENGTH = 64;
 
 const optionalPosition = (ranges: readonly RangeRevision[]): Position | null =>
   ranges.length === 0 ? null : new Position(ranges);
@@ -84,7 +73,7 @@ function areSufficient(after: Position, offers: readonly Offer[]): boolean {
   return hasRecords && !hasReplica.includes(0) && findGap(after, offers, false) === 'none';
 }
 
-export class ArchiveService {
+export class ChangeFeed {
   readonly #deps: Deps;
   readonly #buffer: ChangeBuffer;
   readonly #recorder: ChangeRecorder;
@@ -108,48 +97,9 @@ export class ArchiveService {
     );
   }
 
-  /**
-   * Takes, renews or releases the archiver's lease.
-   *
-   * @throws {RkvError} `CONFLICT` if another archiver holds it; `WRONG_IDENTITY` if the request is for
-   *   another cluster.
-   */
-  async renew(request: RenewArchiveRequest, timeoutMs: number): Promise<FeedVersion> {
-    const { metaClient, randomBytes, clusterId } = this.#deps;
-    if ((request.clusterId ?? clusterId) !== clusterId) {
-      const message = `the endpoints lead to another cluster, ${clusterId}, than the archive's`;
-      throw new RkvError('WRONG_IDENTITY', message, {
-        hint: 'give each cluster its own directory or prefix',
-      });
-    }
-    const { owner, lastPointAt = 0, intervalMs = 0 } = request;
-    if (owner === '' || owner.length > MAX_OWNER_LENGTH)
-      throw new RkvError('USAGE', `the owner must have 1 to ${MAX_OWNER_LENGTH} characters`);
-    if (![lastPointAt, intervalMs].every(Number.isFinite))
-      throw new RkvError('USAGE', 'lastPointAt and intervalMs must be finite');
-    if ((request.damage ?? '').length > MAX_DAMAGE_LENGTH)
-      throw new RkvError('USAGE', `damage must have at most ${MAX_DAMAGE_LENGTH} characters`);
-    const before = await readLatestMetadata(this.#deps, timeoutMs);
-    await withUid(this.#deps, before, timeoutMs);
-    const newFeed = asBuffer(randomBytes(8)).toString('hex');
-    const command = { op: 'renew-archive', ...request, at: this.#now(), newFeed } as const;
-    accepted(await metaClient.propose(command, timeoutMs));
-    // A full backup may follow at once, before every leader has applied the lease.
-    if (before.archive?.owner !== owner)
-      await Promise.all(this.#callLiveNodes(this.#startRecording, null));
-    const { archive, uid } = await readLatestMetadata(this.#deps, timeoutMs);
-    return { feed: archive?.feed ?? '', renewals: archive?.renewals ?? 0, clusterUid: uid };
-  }
-
-  /**
-   * Makes the cluster stop expecting an archiver.
-   *
-   * @throws {RkvError} `CONFLICT` while one is running.
-   */
-  async forget(timeoutMs: number): Promise<void> {
-    if ((await readLatestMetadata(this.#deps, timeoutMs)).archive === undefined) return;
-    const command = { op: 'forget-archive', at: this.#now() } as const;
-    accepted(await this.#deps.metaClient.propose(command, timeoutMs));
+  /** Makes the live nodes record changes at once, before they have applied the archiver's lease. */
+  async startRecording(): Promise<void> {
+    await Promise.all(this.#callLiveNodes(this.#startRecording, null));
   }
 
   /**
@@ -228,12 +178,6 @@ export class ArchiveService {
     const nodes = meta.metadata.nodes.map(({ id }) => id as NodeId);
     const live = nodes.filter((node) => node === self || raftStore.heartbeats.isAlive(node));
     return live.map((node) => call(node, request, OFFER_TIMEOUT_MS));
-  }
-
-  #now(): number {
-    const { clusterClock } = this.#deps.raftStore;
-    if (!clusterClock.trusted) throw new RkvError('NOT_READY', 'the node is starting');
-    return clusterClock.now();
   }
 
   /** False if this node's metadata lags, or if its revisions belong to another history. */
