@@ -1,6 +1,7 @@
 /** Reads keys of any type for the dashboard. */
 import type { BytesPreview, KeyDetails, KeySize } from '../api/key-details.js';
 import { type AggregateReply, bulk, type Reply, toPairs } from '../api/reply.js';
+import type { ValueTypeName } from '../api/value-types.js';
 import { asBuffer, toByteKey } from '../common/bytes.js';
 import { formatInteger } from '../common/decimal.js';
 import { formatDouble } from '../common/double.js';
@@ -15,7 +16,7 @@ interface Page {
 }
 
 type ContentsPage = NonNullable<KeyDetails['contents']>;
-type Elements = Omit<ContentsPage, 'elements'> & {
+type Elements = Pick<ContentsPage, 'cursor'> & {
   readonly elements: readonly (readonly Uint8Array[])[];
 };
 
@@ -26,13 +27,6 @@ const TEXT_PREVIEW_BYTES = 128 * 1024;
 const STRING_PAGE_BYTES = 1024 * 1024;
 /** Keeps one locked key from holding up a whole page of sizes. */
 const SIZE_TIMEOUT_MS = 1000;
-const LENGTH_COMMANDS: Readonly<Record<string, string>> = {
-  hash: 'hlen',
-  list: 'llen',
-  set: 'scard',
-  zset: 'zcard',
-  stream: 'xlen',
-};
 
 const isContinuationByte = (byte = 0): boolean => (byte & 0xc0) === 0x80;
 
@@ -49,6 +43,77 @@ function indexPage(cursor: string, count: number, length: number) {
   const end = first + count;
   return { first, last: end - 1, next: end < length ? String(end) : null };
 }
+
+/** Runs a command on the inspected key. `args` follow the key. */
+type KeyCall = <Shape extends Reply>(name: string, ...args: (string | number)[]) => Promise<Shape>;
+
+interface CollectionView {
+  readonly lengthCommand: string;
+  /** Reads about `count` of the collection's `length` elements. */
+  read(call: KeyCall, cursor: string, count: number, length: number): Promise<Elements>;
+}
+
+const scanned = (
+  lengthCommand: string,
+  scanCommand: string,
+  toElements: (items: Uint8Array[]) => Elements['elements'],
+): CollectionView => ({
+  lengthCommand,
+  async read(call, cursor, count) {
+    const reply = await call<[Uint8Array, Uint8Array[]]>(scanCommand, cursor, 'COUNT', count);
+    const next = toByteKey(reply[0]);
+    return { elements: toElements(reply[1]), cursor: next === '0' ? null : next };
+  },
+});
+
+/** Null for a type that is shown as one text. */
+const COLLECTIONS: Readonly<Record<ValueTypeName, CollectionView | null>> = {
+  string: null,
+  'ReJSON-RL': null,
+  hash: scanned('hlen', 'hscan', toPairs),
+  set: scanned('scard', 'sscan', (members) => members.map((member) => [member])),
+  list: {
+    lengthCommand: 'llen',
+    async read(call, cursor, count, length) {
+      const { first, last, next } = indexPage(cursor, count, length);
+      const items = await call<Uint8Array[]>('lrange', first, last);
+      return { elements: items.map((item, i) => [formatInteger(first + i), item]), cursor: next };
+    },
+  },
+  zset: {
+    lengthCommand: 'zcard',
+    async read(call, cursor, count, length) {
+      const { first, last, next } = indexPage(cursor, count, length);
+      const { items } = await call<AggregateReply>('zrange', first, last, 'WITHSCORES');
+      const pairs = toPairs(items) as [Uint8Array, Extract<Reply, { kind: 'double' }>][];
+      const elements = pairs.map(([member, score]) => [member, bulk(formatDouble(score.value))]);
+      return { elements, cursor: next };
+    },
+  },
+  stream: {
+    lengthCommand: 'xlen',
+    async read(call, cursor, count) {
+      const entries = await call<[Uint8Array, Uint8Array[]][]>(
+        'xrange',
+        cursor,
+        '+',
+        'COUNT',
+        count + 1,
+      );
+      const [next] = entries.splice(count);
+      const [equals, space] = [bulk('='), bulk(' ')];
+      const elements = entries.map(([id, fields]) => [
+        id,
+        Buffer.concat(fields.flatMap((part, i) => [i % 2 === 0 ? space : equals, part]).slice(1)),
+      ]);
+      return { elements, cursor: next === undefined ? null : toByteKey(next[0]) };
+    },
+  },
+};
+
+/** Undefined for a type that only a newer node knows. */
+const collectionView = (type: string): CollectionView | null | undefined =>
+  COLLECTIONS[type as ValueTypeName];
 
 export class KeyInspector {
   readonly #kv: KvService;
@@ -87,7 +152,10 @@ export class KeyInspector {
         ? null
         : this.#kv.call<number | null>(brief, name, [key]).catch(() => null);
     const storedBytes = read('memory|usage');
-    return { elements: await read(LENGTH_COMMANDS[type]), storedBytes: await storedBytes };
+    return {
+      elements: await read(collectionView(type)?.lengthCommand),
+      storedBytes: await storedBytes,
+    };
   }
 
   async #readDetails(context: CallContext, key: Uint8Array, page: Page) {
@@ -105,14 +173,18 @@ export class KeyInspector {
     type: string,
     page: Page,
   ): Promise<ContentsPage | null> {
-    if (type === 'string' || type === 'ReJSON-RL') return this.#readText(context, key, type, page);
+    const view = collectionView(type);
+    if (view === undefined) return null;
+    if (view === null) return this.#readText(context, key, type, page);
+    const call: KeyCall = (name, ...args) => this.#kv.call(context, name, [key, ...args]);
+    const length = await call<number>(view.lengthCommand);
     for (let count = ELEMENTS_PER_PAGE; ; count /= 10) {
       try {
-        const found = await this.#readElements(context, key, type, page.cursor, count);
+        const found = await view.read(call, page.cursor, count, length);
         const maxBytes = page.isWhole ? Infinity : ELEMENT_PREVIEW_BYTES;
         const toPreviews = (cells: readonly Uint8Array[]) =>
           cells.map((cell) => preview(cell, maxBytes));
-        return found && { ...found, elements: found.elements.map(toPreviews) };
+        return { length, elements: found.elements.map(toPreviews), cursor: found.cursor };
       } catch (error) {
         if (count === 1 || (error as RkvError).code !== 'REPLY_TOO_LARGE') throw error;
       }
@@ -144,59 +216,5 @@ export class KeyInspector {
     const end = start + Buffer.byteLength(base64, 'base64');
     const elements = [[{ base64, totalBytes: (isWhole ? end : length) - start }]];
     return { length, elements, cursor: isWhole && end < length ? String(end) : null };
-  }
-
-  async #readElements(
-    context: CallContext,
-    key: Uint8Array,
-    type: string,
-    cursor: string,
-    count: number,
-  ): Promise<Elements | null> {
-    const lengthCommand = LENGTH_COMMANDS[type];
-    if (lengthCommand === undefined) return null;
-    const length = await this.#kv.call<number>(context, lengthCommand, [key]);
-    switch (type) {
-      case 'hash':
-      case 'set': {
-        const isHash = type === 'hash';
-        const args = [key, cursor, 'COUNT', count];
-        const [nextCursor, items] = await this.#kv.call<[Uint8Array, Uint8Array[]]>(
-          context,
-          isHash ? 'hscan' : 'sscan',
-          args,
-        );
-        const next = toByteKey(nextCursor);
-        const elements = isHash ? toPairs(items) : items.map((member) => [member]);
-        return { length, elements, cursor: next === '0' ? null : next };
-      }
-      case 'list': {
-        const { first, last, next } = indexPage(cursor, count, length);
-        const items = await this.#kv.call<Uint8Array[]>(context, 'lrange', [key, first, last]);
-        const elements = items.map((item, i) => [formatInteger(first + i), item]);
-        return { length, elements, cursor: next };
-      }
-      case 'zset': {
-        const { first, last, next } = indexPage(cursor, count, length);
-        const args = [key, first, last, 'WITHSCORES'];
-        const { items } = await this.#kv.call<AggregateReply>(context, 'zrange', args);
-        const pairs = toPairs(items) as [Uint8Array, Extract<Reply, { kind: 'double' }>][];
-        const elements = pairs.map(([member, score]) => [member, bulk(formatDouble(score.value))]);
-        return { length, elements, cursor: next };
-      }
-      case 'stream': {
-        const args = [key, cursor, '+', 'COUNT', count + 1];
-        const entries = await this.#kv.call<[Uint8Array, Uint8Array[]][]>(context, 'xrange', args);
-        const [next] = entries.splice(count);
-        const [equals, space] = [bulk('='), bulk(' ')];
-        const elements = entries.map(([id, fields]) => [
-          id,
-          Buffer.concat(fields.flatMap((part, i) => [i % 2 === 0 ? space : equals, part]).slice(1)),
-        ]);
-        return { length, elements, cursor: next === undefined ? null : toByteKey(next[0]) };
-      }
-      default:
-        return null;
-    }
   }
 }

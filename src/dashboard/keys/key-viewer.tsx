@@ -1,7 +1,8 @@
-/** Shows a key, in a way that depends on its data type. The contents come from `KvService.inspect`. */
+/** Shows a key, in a way that depends on its data type. The contents come from `KeyInspector`. */
 import { type ComponentChildren, createContext, Fragment } from 'preact';
 import { useContext, useMemo, useState } from 'preact/hooks';
 import type { BytesPreview, KeyDetails } from '../../api/key-details.js';
+import type { ValueTypeName } from '../../api/value-types.js';
 import { download, request } from '../api.js';
 import {
   Button,
@@ -103,7 +104,7 @@ export const VALUE_VIEWS: Readonly<Record<string, ValueView>> = {
   set: collectionView('member', ['Member'], -1),
   zset: collectionView('member', ['Member', 'Score'], 1),
   stream: collectionView('message', ['ID', 'Fields']),
-};
+} satisfies Record<ValueTypeName, ValueView>;
 
 export const typeLabel = (type: string): string => (type === 'ReJSON-RL' ? 'JSON' : type);
 

@@ -1,11 +1,28 @@
 /** Derives the ACL categories of a command from its group and flags, as Redis 7.2 assigns them. */
 import { type AclCommand, adminCommand, CATEGORIES } from '../../api/acl-rules.js';
-import type { BaseSpec } from '../spec/spec.js';
+import type { BaseSpec, CommandGroup } from '../spec/spec.js';
 
-/** Any other group is a category of the same name, or none. */
-const GROUP_CATEGORIES: Readonly<Record<string, string>> = {
+/** Null if only a command's flags give it categories. */
+const GROUP_CATEGORIES: Readonly<Record<CommandGroup, string | null>> = {
+  bitmap: 'bitmap',
+  cluster: null,
+  connection: 'connection',
   generic: 'keyspace',
+  geo: 'geo',
+  hash: 'hash',
+  hyperloglog: 'hyperloglog',
+  json: 'json',
+  list: 'list',
+  pubsub: 'pubsub',
+  rkv: null,
+  scripting: 'scripting',
+  search: 'search',
+  sentinel: null,
+  server: null,
+  set: 'set',
   'sorted-set': 'sortedset',
+  stream: 'stream',
+  string: 'string',
   transactions: 'transaction',
 };
 
@@ -33,7 +50,7 @@ export function toAclCommand(name: string, spec: BaseSpec): AclCommand {
   const own = EXCEPTIONS.get(name) ?? EXCEPTIONS.get(name.split('|')[0] as string);
   // Clients need discovery in order to connect, but `+@connection` must not allow a failover.
   const isDiscovery = group === 'sentinel' && !flags.includes('admin');
-  const found = [...(own ?? [isDiscovery ? 'connection' : (GROUP_CATEGORIES[group] ?? group)])];
+  const found = [...(own ?? [isDiscovery ? 'connection' : GROUP_CATEGORIES[group]])];
   // A script's flags only route it. Its calls are checked one by one.
   if (group !== 'scripting' && flags.includes('write')) found.push('write');
   if (group !== 'scripting' && flags.includes('readonly')) found.push('read');

@@ -12,6 +12,7 @@
 import type { NameRange } from '../../api/key-range.js';
 import type { ChannelMessage, Reply, ScriptLogLevel } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
+import { VALUE_TYPE_NAMES } from '../../api/value-types.js';
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { Prng } from '../../common/prng.js';
 import type { EpochMs } from '../../common/time.js';
@@ -33,16 +34,7 @@ export const STREAM = 6;
 export const JSON_DOCUMENT = 7;
 
 /** The names that TYPE reports, indexed by type code. */
-export const TYPE_NAMES: readonly string[] = [
-  'none',
-  'string',
-  'hash',
-  'list',
-  'set',
-  'zset',
-  'stream',
-  'ReJSON-RL',
-];
+export const TYPE_NAMES: readonly string[] = ['none', ...VALUE_TYPE_NAMES];
 
 /** The user whose scripts a request compiles, runs or stores. With it, a shard needs no user state. */
 export interface ScriptIdentity {

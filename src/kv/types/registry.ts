@@ -1,4 +1,5 @@
 /** All data types. */
+import type { ValueTypeName } from '../../api/value-types.js';
 import { must } from '../../common/assert.js';
 import { parseInteger } from '../../common/decimal.js';
 import { TYPE_NAMES } from '../handler/txn.js';
@@ -22,7 +23,7 @@ const STRING_TYPE: ValueType<'string'> = {
   restore: (_txn, key, pieces) => key.setString(Buffer.concat([...pieces]), null),
 };
 
-const VALUE_TYPES: { readonly [Name in ValueType['name']]: ValueType<Name> } = {
+const VALUE_TYPES: { readonly [Name in ValueTypeName]: ValueType<Name> } = {
   string: STRING_TYPE,
   hash: HASH_TYPE,
   list: LIST_TYPE,

@@ -3,6 +3,7 @@
  * a module in this directory, and a row here. The compiler then finds whatever else is missing.
  */
 
+import type { ValueTypeName } from '../../../api/value-types.js';
 import { HASH_TYPE } from './hash.js';
 import { JSON_TYPE } from './json.js';
 import { LIST_TYPE } from './list.js';
@@ -12,7 +13,7 @@ import { STREAM_TYPE } from './stream.js';
 import { STRING_TYPE } from './string.js';
 import type { TypeName, ValueType } from './value-type.js';
 
-const VALUE_TYPES: { readonly [Name in TypeName]: ValueType<Name> } = {
+const VALUE_TYPES: { readonly [Name in ValueTypeName]: ValueType<Name> } = {
   string: STRING_TYPE,
   list: LIST_TYPE,
   set: SET_TYPE,
