@@ -1,6 +1,6 @@
 /**
  * The byte reader and writer under every binary format: log entries, WAL records, peer calls and the
- * hand-written protobuf codecs. Varints are unsigned LEB128, from 0 to 2^53 − 1.
+ * protobuf codecs that are not generated. Varints are unsigned LEB128, from 0 to 2^53 − 1.
  */
 
 import { assert } from './assert.js';

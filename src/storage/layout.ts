@@ -1,6 +1,6 @@
 /**
  * Declares a binary format once, for both encoding and decoding. Fields are stored in the order of
- * their declaration, without names or tags. Key writes and key records have hand-written codecs
+ * their declaration, without names or tags. Key writes and key records have their own codecs
  * instead, because they are encoded for every write.
  */
 import { ByteReader, ByteWriter, MalformedRecord } from '../common/byte-codec.js';

@@ -32,7 +32,7 @@ export const fixed64Tag = (field: number): number => (field << 3) | 1;
 export const bytesTag = (field: number): number => (field << 3) | 2;
 const GROUP_WIRE_TYPE = 3;
 
-/** Rejects unsigned integers above 2^53, and helps the hand-written decoders of the Session stream. */
+/** Rejects unsigned integers above 2^53, and helps the Session stream's own decoders. */
 export class WireReader extends Reader {
   constructor(bytes: Uint8Array) {
     super(asBuffer(bytes));

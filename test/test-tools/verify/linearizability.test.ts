@@ -1,4 +1,4 @@
-/** Tests the checker on hand-written and generated histories with known verdicts. */
+/** Tests the checker on fixed and generated histories with known verdicts. */
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-/** Builders for hand-written histories: `op('get', 1, 2)` ran on key `k` from time 1 to 2. */
+/** Builders for fixed histories: `op('get', 1, 2)` ran on key `k` from time 1 to 2. */
 import type { HistoryOp, HistoryOut } from '../../../src/test-tools/verify/history.js';
 
 type Extra = Partial<Pick<HistoryOp, 'client' | 'key' | 'result'>>;

@@ -2,8 +2,8 @@
  * Codec for `ServerFrame` in proto/kv.proto: responses with their replies, and topology updates.
  * Decoded bytes are views of the frame, and integers decode to numbers if they are safe.
  *
- * Hand-written, because generated code builds an object for every item. That added 4 µs of CPU to a
- * GET that costs the client and a single node 24 µs, and 5 ms to a scan of 1,000 keys that costs 34 ms.
+ * Not generated, because generated code builds an object for every item, which adds about a sixth to
+ * the CPU time of a GET or a scan.
  */
 
 import {

@@ -1,5 +1,5 @@
 /**
- * `inject append 1>2 t4 prev=11/1 [12/2! 13/4] commit=12` queues a hand-written message, in the
+ * `inject append 1>2 t4 prev=11/1 [12/2! 13/4] commit=12` queues an arbitrary message, in the
  * output syntax. Use it for valid messages that are hard to provoke.
  */
 
