@@ -19,7 +19,8 @@ const OLD_FORMAT_VERSION = 3;
 const LENGTH_BYTES = 4;
 /** Compression can expand data slightly. */
 const MAX_FRAME_BYTES = 2 * MAX_CHUNK_BYTES;
-const ZLIB_BUFFER_BYTES = 320 * 1024;
+const MAX_ZLIB_BUFFER_BYTES = 320 * 1024;
+const TYPICAL_COMPRESSION_RATIO = 8;
 const RETRY_MS = 200;
 /** Well within the minute after which a node closes a view that is not read. */
 const RENEW_INTERVAL_MS = 15_000;
@@ -28,6 +29,10 @@ export const MAX_STALL_MS = 30 * 60_000;
 
 const compress = promisify(deflate);
 const decompress = promisify(inflate);
+
+/** Each further buffer takes a trip to the thread pool, and each unused byte hastens a garbage collection. */
+const zlibBufferBytes = (expectedBytes: number): number =>
+  Math.min(constants.Z_MIN_CHUNK + expectedBytes, MAX_ZLIB_BUFFER_BYTES);
 
 /** Repeats an idempotent call, to ride out failovers. */
 export const retry = <T>(timeoutMs: number, call: () => Promise<T>): Promise<T> =>
@@ -133,7 +138,7 @@ export async function encodeBackup(
     return write(data);
   };
   const toFrame = async (contents: Uint8Array | string): Promise<Buffer> => {
-    const data = await compress(contents, { level, chunkSize: ZLIB_BUFFER_BYTES });
+    const data = await compress(contents, { level, chunkSize: zlibBufferBytes(contents.length) });
     const frame = Buffer.concat([Buffer.alloc(LENGTH_BYTES), data]);
     frame.writeUInt32BE(data.length);
     return frame;
@@ -212,7 +217,8 @@ export class BackupReader {
     const length = (await this.#read(LENGTH_BYTES)).readUInt32BE();
     if (length === 0) return null;
     if (length > MAX_FRAME_BYTES) throw this.invalid(problem);
-    const options = { maxOutputLength: MAX_FRAME_BYTES, chunkSize: ZLIB_BUFFER_BYTES };
+    const chunkSize = zlibBufferBytes(TYPICAL_COMPRESSION_RATIO * length);
+    const options = { maxOutputLength: MAX_FRAME_BYTES, chunkSize };
     return decompress(await this.#read(length), options).catch(() => {
       throw this.invalid(problem);
     });

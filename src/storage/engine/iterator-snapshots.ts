@@ -161,6 +161,7 @@ class Cursor implements LevelIterator {
   }
 
   async nextv(count: number): Promise<Pair[]> {
+    if (Buffer.compare(this.#from, this.#end) >= 0) return [];
     const pairs = await this.#view.read(this, this.#from, count);
     const last = pairs.at(-1);
     if (last === undefined) return pairs;

@@ -1,7 +1,7 @@
 /** Reads live keys and their elements from a point-in-time view of the store, for a backup. */
 import { asBuffer } from '../../../common/bytes.js';
 import type { GroupId, StoragePrefix } from '../../../shard/ids.js';
-import { readPages, type StoreSnapshot } from '../../engine/ordered-store.js';
+import type { StoreRange, StoreSnapshot } from '../../engine/ordered-store.js';
 import { decodeTreeValue } from '../../tree/page.js';
 import { reportCorruption, type StoreContext } from '../context.js';
 import { BucketCounters } from '../counters.js';
@@ -13,6 +13,25 @@ import { prefixesByBucket } from '../spans.js';
 import type { StoredKey } from '../types.js';
 
 const PAGE_SIZE = 1000;
+
+/**
+ * Yields the pages of a range that should have `expected` records. A snapshot's iterator reads as many
+ * records as it is asked for, even beyond the range. So this asks for only one more than expected,
+ * until that turns out to be too few, as it does while keys that FLUSHDB removed are still stored.
+ */
+async function* readCounted(snapshot: StoreSnapshot, range: StoreRange, expected: number) {
+  const iterator = snapshot.iterate(range);
+  try {
+    for (let unread = expected; ; ) {
+      const page = await iterator.next(unread < 0 ? PAGE_SIZE : Math.min(unread + 1, PAGE_SIZE));
+      if (page.length === 0) return;
+      unread -= page.length;
+      yield page;
+    }
+  } finally {
+    await iterator.close();
+  }
+}
 
 /**
  * The keys of a node's replicas at one moment, in pages and in order. An iteration throws `CORRUPT`
@@ -37,7 +56,9 @@ export class KeyView {
       gte: tableStart(prefix, bucket, TABLE_CODES.keys),
       lt: tableStart(prefix, bucket, TABLE_CODES.keys + 1),
     };
-    for await (const pairs of readPages(this.#snapshot, range, PAGE_SIZE)) {
+    const buckets = { first: bucket, last: bucket };
+    const expected = counts.total(undefined, buckets).keys;
+    for await (const pairs of readCounted(this.#snapshot, range, expected)) {
       const page: StoredKey[] = [];
       for (const [storeKey, stored] of pairs) {
         const meta =
@@ -54,7 +75,7 @@ export class KeyView {
       }
       yield page;
     }
-    const mismatch = counts.findMismatch(found, { first: bucket, last: bucket });
+    const mismatch = counts.findMismatch(found, buckets);
     if (mismatch !== null) this.#fail(group, mismatch);
   }
 
