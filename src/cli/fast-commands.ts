@@ -14,7 +14,7 @@ export const FAST_COMMANDS = {
     ...['expire', 'persist', 'ttl', 'cas', 'cad', 'txn', 'status', 'health'],
   ],
   admin: [
-    ...['balance', 'exec', 'slowlog'],
+    ...['balance', 'exec', 'slowlog', 'usage'],
     ...topic('client', 'kill list'),
     ...topic('cluster', 'down env kill list logs prune restart run status supervise up wait'),
     ...topic('command', 'cancel list'),

@@ -76,7 +76,7 @@ export async function readPage(
 }
 
 /** Where a truncated page continues. Prefers the start of a bucket, whose cursor needs no search by hash. */
-function positionAfter(page: ScanPage): ScanPosition {
+export function positionAfter(page: ScanPage): ScanPosition {
   const after = must(nextCursor(page), 'the last key of a truncated page');
   const bucket = keyBucket(after);
   const { nextBucket = bucket } = page;
@@ -94,7 +94,7 @@ const estimateSelectivity = (foundKeys: number, searchedKeys: number): number =>
  * @param wantedKeys - How many keys the buckets should hold, whether or not they have the prefix.
  * @returns The last of the buckets, and the number of keys in all of them.
  */
-function chooseBuckets(
+export function chooseBuckets(
   state: ShardState,
   database: number,
   first: number,

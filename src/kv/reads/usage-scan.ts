@@ -7,14 +7,14 @@ import { TimeSlice } from '../../common/steps.js';
 import { contains } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';
 import { storedBytes, TREE_STATS_BYTES } from '../../storage/store/encoding/records.js';
-import type { KeyMeta, ShardState } from '../../storage/store/types.js';
+import type { KeyMeta, ScanPage, ShardState } from '../../storage/store/types.js';
 import { parseUsage } from '../commands/usage.js';
 import { encodePosition } from '../handler/scan-cursor.js';
 import { TYPE_NAMES } from '../handler/txn.js';
 import type { ReadResult } from '../source/shard-source.js';
 import type { Args } from '../spec/spec.js';
-import { readPage } from './bucket-scan.js';
-import { MOVED, nextCursor, SCAN_LIMITS, type ScanTime } from './scan.js';
+import { chooseBuckets, positionAfter, readPage } from './bucket-scan.js';
+import { MOVED, SCAN_LIMITS, type ScanTime } from './scan.js';
 
 /** These bound the reply. A page consists of several reads, and other requests run between them. */
 const MAX_PAGE_PREFIXES = 2000;
@@ -56,11 +56,20 @@ export async function scanUsage(
   const slice = new TimeSlice(state.clock, MAX_PAGE_MS);
   let cursor = position;
   do {
-    const { bucket } = cursor;
-    const page =
-      state.keyCount(bucket, database) === 0
+    const { maxKeys } = SCAN_LIMITS;
+    // The rest of a bucket is read alone, because `after` does not apply to the next ones.
+    const wantedKeys = cursor.after === null ? maxKeys / 2 : 0;
+    const { last, keyCount } = chooseBuckets(
+      state,
+      database,
+      cursor.bucket,
+      wantedKeys,
+      time.filter.asOf,
+    );
+    const page: ScanPage =
+      keyCount === 0
         ? { items: [], done: true }
-        : await readPage(state, database, cursor, SCAN_LIMITS.maxKeys, time, prefix);
+        : await readPage(state, database, cursor, maxKeys, time, prefix, { last, selectivity: 1 });
     for (const { key, meta } of page.items) {
       const [type, bytes] = [TYPE_NAMES[meta.type]!, sizeOf(key, meta)];
       types.add(type, 1, bytes);
@@ -69,7 +78,7 @@ export async function scanUsage(
         largest.push([key, type, bytes]);
       if (largest.length > MAX_USAGE_ROWS) largest.pop();
     }
-    cursor = { bucket: page.done ? bucket + 1 : bucket, after: nextCursor(page) };
+    cursor = page.done ? { bucket: last + 1, after: null } : positionAfter(page);
   } while (owns(cursor.bucket) && prefixes.size < MAX_PAGE_PREFIXES && !slice.isSpent);
   const reply: Reply = [
     cursor.bucket < BUCKETS ? encodePosition(cursor) : null,

@@ -60,6 +60,19 @@ it('counts each key once over several pages, also within one bucket', async () =
   expect(await measure(driver, '')).toMatchObject({ keys: 4500, rest: { keys: 4490 } });
 });
 
+it('counts each key once if a read covers small buckets and ends within a large one', async () => {
+  const driver = await Driver.open();
+  const pairs = (count, name) => Array.from({ length: count }, (_, i) => [name(i), '']).flat();
+  await driver.write('mset', ...pairs(600, (i) => `spread:${i}`));
+  await driver.write('mset', ...pairs(1200, (i) => `tagged:{tag}${i}`));
+  await driver.node.flush();
+  expect((await measure(driver, '')).prefixes).toMatchObject([
+    { prefix: 'tagged:', keys: 1200 },
+    { prefix: 'spread:', keys: 600 },
+  ]);
+  expect(await measure(driver, 'spread:')).toMatchObject({ keys: 600 });
+});
+
 it('keeps a large prefix among too many to count, and says that it is not exact', async () => {
   let pages = 0;
   const readPage = async () => ({
