@@ -2,6 +2,7 @@
  * Reads the files that users give to rkv: configuration, passwords, certificates, imports and so on.
  * Every read has a limit, so that a wrong file is refused before it fills the memory. Text is UTF-8.
  */
+import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { getSystemErrorMap } from 'node:util';
@@ -32,6 +33,8 @@ export interface Line {
   /** The offset in bytes at which the text ends, for showing progress. */
   readonly endOffset: number;
 }
+
+const BOM_FIRST_BYTE = 0xef;
 
 /** No file of ours has more than 6 levels. */
 export const MAX_DEPTH = 32;
@@ -128,11 +131,15 @@ export async function* readLines(
   let lastCrOffset = Number.NaN;
   const append = (piece: Buffer): void => {
     length += piece.length;
-    checkSize(`${name}, line ${number}`, length, limit);
+    if (length > limit.maxBytes) checkSize(`${name}, line ${number}`, length, limit);
     pieces.push(piece);
   };
   const takeLine = (endOffset: number, isCut = false): Line => {
-    const text = decodeText(Buffer.concat(pieces.splice(0)), `${name}, line ${number}`, isCut);
+    const bytes = pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces);
+    // A decoder costs more than a short line. Only an invalid line or a byte order mark needs one.
+    const isPlain = bytes[0] !== BOM_FIRST_BYTE && isUtf8(bytes);
+    const text = isPlain ? bytes.toString() : decodeText(bytes, `${name}, line ${number}`, isCut);
+    pieces.length = 0;
     length = 0;
     return { text, number: number++, endOffset };
   };

@@ -106,10 +106,9 @@ class LineParser {
   /** Returns null unless the line holds a key of a selected database. */
   parse(text: string, number: number): KeyRecord | null {
     const json = parseObject(text);
-    const record =
-      'rkv' in json
-        ? null
-        : validate<KeyRecord>({ type: 'string', ...json }, 'type', RECORD_CHECKERS);
+    const isControl = 'rkv' in json;
+    if (!isControl && !('type' in json)) json.type = 'string';
+    const record = isControl ? null : validate<KeyRecord>(json, 'type', RECORD_CHECKERS);
     if (record === null) this.#handle(validate(json, 'rkv', CONTROL_CHECKERS), number);
     checkSequence(this.#previous, record);
     this.#previous = record;
