@@ -4,19 +4,17 @@
  *
  * Absolute results on a shared machine vary several-fold, so compare ratios from a single run.
  * `--against REF` builds a git commit and alternates between it and the working tree. Otherwise,
- * scenarios that have reference systems (etcd, Redis, Kvrocks) alternate with those. `--references` runs
- * them also with `--against`. So does `--chart FILE`, which draws the throughput of one scenario as SVG.
+ * scenarios that have reference systems (Redis, Kvrocks) alternate with those. `--references` runs
+ * them also with `--against`.
  */
 
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { AGING_SCENARIO } from './bench/aging.js';
 import { ARCHIVE_SCENARIO } from './bench/archive.js';
-import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
-import { barChart } from './bench/chart.js';
 import { COLD_SCENARIO } from './bench/cold/scenario.js';
 import { COLLECTION_SCENARIO } from './bench/collections.js';
 import { COMMAND_SCENARIO } from './bench/commands/scenario.js';
@@ -24,7 +22,7 @@ import { formatNumber, interleave, Results } from './bench/compare.js';
 import { ENDURANCE_SCENARIO } from './bench/endurance.js';
 import { FAILOVER_SCENARIO } from './bench/failover.js';
 import { IDIOM_SCENARIO } from './bench/idioms.js';
-import { LARGE_VALUES_SCENARIO } from './bench/large-values.js';
+import { INTERFACE_SCENARIO } from './bench/interfaces/scenario.js';
 import { QUEUE_COST_SCENARIO } from './bench/queue-costs.js';
 import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
@@ -35,7 +33,6 @@ import { SIZE_NAMES } from './bench/sizes.js';
 import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
-import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
 import { WEB_SCENARIO } from './bench/web.js';
 import { ZONE_SCENARIO } from './bench/zones.js';
 import { buildCommit } from './lib/build-commit.js';
@@ -45,13 +42,11 @@ import { isInstalled } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { FAIL_ON_SKIP } from './lib/test-results.js';
 
-/** Each supports a figure in docs/benchmarks.md. */
+/** docs/benchmarks.md describes each of them. */
 const SCENARIOS = [
   WEB_SCENARIO,
   SEQUENTIAL_SCENARIO,
-  LARGE_VALUES_SCENARIO,
   SCALE_OUT_SCENARIO,
-  ...THROUGHPUT_SCENARIOS,
   FAILOVER_SCENARIO,
   ...BULLMQ_SCENARIOS,
   QUEUE_COST_SCENARIO,
@@ -60,10 +55,10 @@ const SCENARIOS = [
   SEARCH_SCENARIO,
   COLD_SEARCH_SCENARIO,
   COMMAND_SCENARIO,
+  INTERFACE_SCENARIO,
   ZONE_SCENARIO,
   SLOW_NODE_SCENARIO,
   COLLECTION_SCENARIO,
-  BACKUP_SCENARIO,
   ARCHIVE_SCENARIO,
   STALL_SCENARIO,
   SOAK_SCENARIO,
@@ -71,7 +66,7 @@ const SCENARIOS = [
   AGING_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references | --no-references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--sizes small,medium,large,step] [--seed N] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references | --no-references] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--sizes small,medium,large,step] [--seed N] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'web' },
   all: { type: 'boolean' },
@@ -79,7 +74,6 @@ const flags = parseOptions(USAGE, {
   against: { type: 'string' },
   references: { type: 'boolean' },
   'no-references': { type: 'boolean' },
-  chart: { type: 'string' },
   rounds: { type: 'string' },
   repeats: { type: 'string', default: '1' },
   keys: { type: 'string' },
@@ -102,9 +96,7 @@ const optionalInteger = (flag: 'rounds' | 'keys' | 'nodes' | 'memory-mib' | 'sec
 const givenRounds = optionalInteger('rounds');
 const roundsOf = ({ defaultRounds = 3 }: Scenario): number =>
   givenRounds ?? (flags.quick ? 1 : defaultRounds);
-const runsReferences =
-  !flags['no-references'] &&
-  (flags.against === undefined || flags.chart !== undefined || flags.references);
+const runsReferences = !flags['no-references'] && (flags.against === undefined || flags.references);
 const referencesOf = ({ references = [] }: Scenario) => (runsReferences ? references : []);
 const repeats = parseInteger(USAGE, 'repeats', flags.repeats, 1);
 const cases = new RegExp(flags.cases ?? '');
@@ -121,8 +113,6 @@ if (nodeCount !== undefined && nodeCount !== 1 && nodeCount !== 3)
 const keys = optionalInteger('keys', 1000);
 if (keys !== undefined && keys % 1000 !== 0)
   exitWithUsage(USAGE, '--keys must be a multiple of 1000.');
-if (flags.chart !== undefined && selected.length !== 1)
-  exitWithUsage(USAGE, '--chart needs exactly one scenario. Select it with --only.');
 
 interface Baseline {
   readonly commit: string;
@@ -150,7 +140,6 @@ async function runScenario(
     ...system,
     root: ROOT,
   }));
-  const charted = systems.map(({ name }) => name);
   if (baseline) systems.push({ name: baseline.commit, root: baseline.root, run: scenario.run });
 
   const results = new Results(systems.map(({ name }) => name));
@@ -168,6 +157,7 @@ async function runScenario(
             seconds,
             cases,
             seed,
+            runsReferences: runsReferences === true && root === ROOT,
             sizes,
             repeats,
             quick: flags.quick,
@@ -187,14 +177,6 @@ async function runScenario(
     }, `bench/${scenario.name}`);
     // Cancel out any advantage of running first.
     systems.reverse();
-  }
-  if (flags.chart !== undefined) {
-    const caption = 'Operations per second (higher is better; each workload has its own scale)';
-    const groups = (scenario.chart?.(results) ?? results.toBarGroups('ops/s', charted)).filter(
-      ({ title }) => scenario.chartedWorkloads?.test(title) ?? true,
-    );
-    mkdirSync(dirname(flags.chart), { recursive: true });
-    writeFileSync(flags.chart, barChart(caption, groups));
   }
   return results;
 }
@@ -228,6 +210,7 @@ await runMain(async (scope) => {
     }
     try {
       const results = await runScenario(scope, scenario, baseline);
+      if (scenario.summary) console.log(`${scenario.summary(results)}\n`);
       console.log(scenario.report?.(results, seed) ?? results.toMarkdown());
       if (results.disagreements.size > 0)
         throw new Error(

@@ -1,4 +1,4 @@
-/** `npm run check benchmarks`: one round of every case in docs/benchmarks.md. */
+/** `npm run check benchmarks`: one round of every scenario. */
 import { listBenchmarks } from './release/checks.js';
 import { runResumable } from './release/command.js';
 

@@ -33,9 +33,14 @@ async function* runWorkloads(
 export const BULLMQ_SCENARIOS: readonly Scenario[] = [
   {
     name: 'bullmq',
-    description: 'empty BullMQ jobs through node 1, added and then processed at concurrency 50',
+    description: 'empty BullMQ jobs on the leader, added and then processed at concurrency 50',
     // Kvrocks 2.14 cannot run BullMQ: it rejects `XADD ... MAXLEN ~`.
     ...onRespServers(runWorkloads, ['Redis']),
+    summary: (results) =>
+      results.bySystem('Jobs per second', [
+        ['Added', 'hash tag', 'added jobs/s'],
+        ['Processed', 'hash tag', 'processed jobs/s'],
+      ]),
   },
   {
     name: 'bullmq-sharded',

@@ -1,6 +1,5 @@
 /** Interleaves the systems under comparison and summarizes their samples. */
 import { markdownTable } from '../lib/markdown.js';
-import type { BarGroup } from './chart.js';
 
 export interface Sample {
   readonly workload: string;
@@ -34,6 +33,10 @@ export function median(values: readonly number[]): number {
   return (sorted[Math.floor(middle)]! + sorted[Math.ceil(middle)]!) / 2;
 }
 
+/** The median of the later half of repeated runs. The earlier half warms up. */
+export const settledMedian = (runs: readonly number[]): number =>
+  median(runs.slice(Math.floor(runs.length / 2)));
+
 export const geometricMean = (values: readonly number[]): number =>
   Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
 
@@ -47,6 +50,8 @@ export function formatNumber(value: number): string {
   if (!Number.isFinite(value)) return '-';
   return value.toLocaleString('en-US', { maximumFractionDigits: value < 100 ? 2 : 0 });
 }
+
+export type SummaryRow = readonly [label: string, workload: string, metric: string];
 
 /** Collects samples, and reports their medians and the ratio of the first system to each other. */
 export class Results {
@@ -96,17 +101,15 @@ export class Results {
     return countsFailures && values.length > 0 ? Math.max(...values) : median(values);
   }
 
-  /** Returns the medians of one metric for the given systems, grouped by workload. */
-  toBarGroups(metric: string, systems: readonly string[]): BarGroup[] {
-    return [...this.#rows.values()]
-      .filter((row) => row.metric === metric)
-      .map(({ workload, bySystem }) => ({
-        title: workload,
-        bars: systems.map((label) => ({
-          label,
-          value: median(bySystem[this.systems.indexOf(label)]!),
-        })),
-      }));
+  /** A table with the given rows, and a column for each system. */
+  bySystem(title: string, rows: readonly SummaryRow[]): string {
+    return markdownTable(
+      [title, ...this.systems],
+      rows.map(([label, workload, metric]) => [
+        label,
+        ...this.systems.map((system) => formatFigure(this.median(workload, metric, system))),
+      ]),
+    );
   }
 
   toMarkdown(): string {

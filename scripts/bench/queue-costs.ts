@@ -1,11 +1,10 @@
-/** What job queues and large reads cost the servers, in CPU time and in traffic between nodes. */
+/** What job queues cost the servers, in CPU time and in traffic between nodes. */
 import { randomUUID } from 'node:crypto';
 import { execa } from 'execa';
 import { TempCluster } from '../lib/cluster.js';
 import { cpuTimeMs, waitUntilIdle } from '../lib/process.js';
 import { installSubproject } from '../lib/subproject.js';
-import { redisBenchmark } from './redis-benchmark.js';
-import { type RespServer, startKvrocks, startRedis } from './resp-servers.js';
+import { type RespServer, startRedis } from './resp-servers.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 
 /** `port` and `pids` are those of the leader. */
@@ -19,19 +18,15 @@ interface Case {
   measure(target: Target, scale: number): Promise<Sample['metrics']>;
 }
 
-const HASH_FIELDS = 1000;
-
 const portOf = (address: string | null): number => Number(address?.split(':')[1]);
 
 /** Starts the servers, and returns a function that finds their current leader. */
 type Start = (context: BenchContext) => Promise<() => Promise<Target>>;
 
-const startSingle =
-  (start: typeof startRedis): Start =>
-  async (context) => {
-    const server = await start(context);
-    return async () => server;
-  };
+const startSingleRedis: Start = async (context) => {
+  const server = await startRedis(context);
+  return async () => server;
+};
 
 const startCluster: Start = async ({ scope, root }) => {
   const cluster = await TempCluster.start(scope, { root });
@@ -116,20 +111,6 @@ const TRAFFIC_CASES = (['leader', 'follower'] as const).map(
   }),
 );
 
-const HGETALL_CASE: Case = {
-  workload: 'HGETALL of 1,000 fields',
-  async measure(target, scale) {
-    const pairs = Array.from({ length: HASH_FIELDS }, (_, i) => [
-      `field:${i}`,
-      `value number ${i}`,
-    ]);
-    await execa`redis-cli -e -p ${target.port} hset hash ${pairs.flat()}`;
-    const load = { workload: 'HGETALL', flags: '-c 32 hgetall hash', requests: 2000 * scale };
-    const { value } = await redisBenchmark(target, false, [load]).next();
-    return { 'leader CPU µs': value.metrics['server CPU µs/op'] };
-  },
-};
-
 const runCases = (start: Start, all: readonly Case[]) =>
   async function* (context: BenchContext): AsyncGenerator<Sample> {
     const findTarget = await start(context);
@@ -149,19 +130,14 @@ const runCases = (start: Start, all: readonly Case[]) =>
 
 export const QUEUE_COST_SCENARIO: Scenario = {
   name: 'queue-costs',
-  description: "the leader's CPU time and the traffic between nodes, for BullMQ and for HGETALL",
-  requires: ['redis-cli', 'redis-benchmark', 'ss'],
-  run: runCases(startCluster, [...QUEUE_CASES, ...TRAFFIC_CASES, HGETALL_CASE]),
+  description: "the leader's CPU time and the traffic between nodes, for BullMQ",
+  requires: ['redis-cli', 'ss'],
+  run: runCases(startCluster, [...QUEUE_CASES, ...TRAFFIC_CASES]),
   references: [
     {
       name: 'Redis',
       program: 'redis-server',
-      run: runCases(startSingle(startRedis), [...QUEUE_CASES, HGETALL_CASE]),
-    },
-    {
-      name: 'Kvrocks',
-      program: 'kvrocks',
-      run: runCases(startSingle(startKvrocks), [HGETALL_CASE]),
+      run: runCases(startSingleRedis, QUEUE_CASES),
     },
   ],
 };

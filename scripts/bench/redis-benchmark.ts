@@ -5,7 +5,7 @@ import { cpuTimeMs } from '../lib/process.js';
 import type { RespServer } from './resp-servers.js';
 import type { Sample } from './scenario.js';
 
-export interface RespWorkload {
+interface RespWorkload {
   readonly workload: string;
   /** Space-separated. They override the defaults of 256-byte values and 100,000 keys. */
   readonly flags: string;

@@ -1,5 +1,4 @@
 import type { Scope } from '../lib/scope.js';
-import type { BarGroup } from './chart.js';
 import type { Results, Sample } from './compare.js';
 
 export interface BenchContext {
@@ -16,12 +15,14 @@ export interface BenchContext {
   /** Also limits each node of `soak`, `endurance` and `aging`. */
   readonly memoryMib?: number | undefined;
   readonly seconds?: number | undefined;
-  /** Selects workloads by name. docs/benchmark-method.md lists the scenarios that support this and `repeats`. */
+  /** Selects workloads by name. Not every scenario supports this and `repeats`. */
   readonly cases: RegExp;
   /** Decides the sizes and contents of the values in `commands` and `interfaces`. */
   readonly seed: number;
   /** The sizes that those scenarios run: `small`, `medium`, `large`, and `step` for the cost per element. */
   readonly sizes: readonly string[];
+  /** Whether the other systems are measured too. Only a scenario without `references` needs to ask. */
+  readonly runsReferences: boolean;
   /** Measurements of each workload within a round, which share its servers, data and warm-up. */
   readonly repeats: number;
 }
@@ -57,12 +58,10 @@ export interface Scenario {
   /** Other systems that run the same workloads. */
   readonly references?: readonly Reference[];
   readonly defaultRounds?: number;
-  /** The runs that give the figures in docs/benchmarks.md. Defaults to one run without flags. */
+  /** The runs of `npm run check benchmarks`. Defaults to one run without flags. */
   readonly releaseParts?: readonly ReleasePart[];
+  /** The scenario's table in docs/benchmarks.md, which is printed before all results. */
+  readonly summary?: (results: Results) => string;
   /** Replaces the standard Markdown table. */
   readonly report?: (results: Results, seed: number) => string;
-  /** The workloads that a chart shows. Defaults to all that have a rate. */
-  readonly chartedWorkloads?: RegExp;
-  /** Replaces the standard chart, which has a bar for each system. */
-  readonly chart?: (results: Results) => BarGroup[];
 }

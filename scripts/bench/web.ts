@@ -4,6 +4,7 @@
  * a pool for each request.
  */
 import { cpuTimeMs, timeMs } from '../lib/process.js';
+import type { SummaryRow } from './compare.js';
 import { redisBenchmark } from './redis-benchmark.js';
 import { connectPool, type RespClient } from './resp-client.js';
 import { onRespServers, type RespServer, startRkv } from './resp-servers.js';
@@ -20,6 +21,9 @@ const ARRIVALS_PER_SECOND = 2000;
 /** Counts instead of durations, so that the lists and hashes of a faster system do not grow larger. */
 const REQUESTS = { coldStart: 60_000, warmUpRun: 15_000, closedLoop: 30_000, openLoop: 10_000 };
 const TIMEOUT_MS = 30_000;
+const SHARED = 'Web traffic, shared connections';
+const POOL = 'Web traffic, pool';
+const SCHEDULED = `Web traffic, ${ARRIVALS_PER_SECOND} arrivals per second`;
 
 const PLAIN_WORKLOADS = [
   { workload: 'SET, 64 clients', flags: '-c 64 -t set', requests: 40_000 },
@@ -62,10 +66,10 @@ async function* measure(
   yield warmUpTime;
 
   const workloads = [
-    { workload: 'Web traffic, shared connections', callers: shared, requests: REQUESTS.closedLoop },
-    { workload: 'Web traffic, pool', callers: pool, requests: REQUESTS.closedLoop },
+    { workload: SHARED, callers: shared, requests: REQUESTS.closedLoop },
+    { workload: POOL, callers: pool, requests: REQUESTS.closedLoop },
     {
-      workload: `Web traffic, ${ARRIVALS_PER_SECOND} arrivals per second`,
+      workload: SCHEDULED,
       callers: pool,
       requests: REQUESTS.openLoop,
       arrivalsPerSecond: ARRIVALS_PER_SECOND,
@@ -92,11 +96,19 @@ const withShards = (count: number) => ({
   },
 });
 
+const SUMMARY_ROWS: readonly SummaryRow[] = [
+  ...[SHARED, POOL, ...PLAIN_WORKLOADS.map(({ workload }) => workload)].map(
+    (workload): SummaryRow => [workload.replace(/^[GS]ET/, '`$&`'), workload, 'ops/s'],
+  ),
+  ['Scheduled web traffic, median in ms', SCHEDULED, 'p50 ms'],
+  ['Scheduled web traffic, 99th percentile in ms', SCHEDULED, 'p99 ms'],
+];
+
 export const WEB_SCENARIO: Scenario = {
   name: 'web',
   description: 'the mixed traffic of a web application, and plain SET and GET',
   ...onServers,
   references: [withShards(4), ...onServers.references],
-  releaseParts: [{ flags: '--repeats 3 --chart test-results/web.svg' }],
-  chartedWorkloads: /^Web traffic, (shared connections|pool)$/,
+  summary: (results) => results.bySystem('Load', SUMMARY_ROWS),
+  releaseParts: [{ flags: '--repeats 3' }],
 };

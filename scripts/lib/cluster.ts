@@ -71,11 +71,16 @@ export class TempCluster {
   }
 
   /** Runs the CLI and returns its standard output. Rejects on a non-zero exit code. */
-  async rkv(...args: string[]): Promise<string> {
+  rkv(...args: string[]): Promise<string> {
+    return this.rkvWithInput(undefined, ...args);
+  }
+
+  /** Like `rkv`, with a file as its standard input. */
+  async rkvWithInput(file: string | undefined, ...args: string[]): Promise<string> {
     const { stdout } = await execa(process.execPath, [join(this.#root, 'bin/run.js'), ...args], {
       cwd: this.#root,
       env: this.#env,
-      stdin: 'ignore',
+      stdin: file === undefined ? 'ignore' : { file },
       timeout: COMMAND_TIMEOUT_MS,
     });
     return stdout;

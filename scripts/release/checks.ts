@@ -55,7 +55,7 @@ const longTests = (): Check[] =>
 /** Everything that must pass on the commit of a release, besides `.ci/run`. */
 export const listReleaseChecks = (): Check[] => [...tarballs(), ...nightlyTests(), ...longTests()];
 
-/** The runs that give the published figures. scripts/bench.ts runs when it is imported, so it prints them. */
+/** The runs of all benchmark scenarios. scripts/bench.ts runs when it is imported, so it prints them. */
 export function listBenchmarks(): Check[] {
   const args = ['--import', 'tsx', 'scripts/bench.ts', '--list-release-parts'];
   const output = execFileSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });

@@ -19,10 +19,3 @@ it('fails if a single reply is wrong', async () => {
   const pipeline = async () => replies.splice(0, 1);
   await expect(timeOperation({ pipeline }, [SET], THREE_TIMES)).rejects.toThrow('TRYAGAIN');
 });
-
-it('ignores the order within a reply only if the command promises none', async () => {
-  const pipeline = async () => [['b', 'a']];
-  const roundTrip = { commands: [['KEYS', '*']], expected: [['a', 'b']] };
-  await timeOperation({ pipeline }, [{ ...roundTrip, isUnordered: true }], THREE_TIMES);
-  await expect(timeOperation({ pipeline }, [roundTrip], THREE_TIMES)).rejects.toThrow();
-});

@@ -1,4 +1,4 @@
-/** Data that is larger than memory, on a disk like a cloud volume. docs/benchmark-method.md has the method. */
+/** Data that is larger than memory, on a disk like a cloud volume. docs/benchmarks.md has the method. */
 import assert from 'node:assert/strict';
 import { canCreateCgroup } from '../../lib/cgroup.js';
 import { timeMs } from '../../lib/process.js';
@@ -145,9 +145,8 @@ export const COLD_SCENARIO: Scenario = {
   // Loading every kind of data takes hours. The second part reuses the data that the first loads.
   releaseParts: [
     { name: 'load', flags: `--cases '^strings, ${DISK_SPACE}'`, minutes: 45 },
-    { name: 'strings', flags: "--cases '^strings, ' --chart test-results/cold.svg", minutes: 45 },
+    { name: 'strings', flags: "--cases '^strings, '", minutes: 45 },
   ],
-  chartedWorkloads: /^strings, (reads|20% writes), pool$/,
   run: (context) => run(context, rkvSystem(context.root, context.nodeCount ?? 3)),
   references: [{ name: 'Kvrocks', program: 'kvrocks', run: (context) => run(context, KVROCKS) }],
 };

@@ -1,6 +1,6 @@
 import { markdownTable } from '../../lib/markdown.js';
 import { formatFigure, geometricMean, type Results } from '../compare.js';
-import { SIZE_NAMES, sizedName, sizesOf } from '../sizes.js';
+import { describeSizes, SIZE_NAMES, sizedName, sizesOf } from '../sizes.js';
 import { CASES, isWriteCase, STEP_CASES, STEP_SCALES } from './catalog.js';
 import { CALLS, Dataset } from './dataset.js';
 
@@ -98,10 +98,9 @@ export function reportCommands(results: Results, seed: number): string {
   const { systems } = results;
   const rank = (row: Row) => ratioTo(row, 1) || 0;
   const rows = rowsOf(results, seed).sort((a, b) => rank(b) - rank(a));
-  const { small, medium, large } = sizesOf(seed);
   const step = stepTable(results, seed);
   return [
-    `Seed ${seed}: values of ${[small, medium, large].map((n) => n.toLocaleString('en-US')).join(', ')} elements.`,
+    describeSizes(seed),
     ...(systems.length > 1 && rows.length > 0
       ? ["Geometric means of rkv's time:", meansTable(rows, systems)]
       : []),

@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Plain } from '../../../test/redis/support/resp-client.js';
 import { waitUntilIdle } from '../../lib/process.js';
-import { median } from '../compare.js';
+import { settledMedian } from '../compare.js';
 import { isError } from '../resp-client.js';
 import type { CommandCase } from './case.js';
-import { type Command, type Dataset, VALUES } from './dataset.js';
+import { CALLS, type Command, type Dataset, times, VALUES } from './dataset.js';
 import { type TimedReplies, timePipeline } from './timing.js';
 
 /** A case is repeated until it has run this often, or for this long with its untimed commands. */
@@ -57,7 +57,7 @@ export class CaseRunner {
   async warmUp(): Promise<void> {
     for (let i = 0; i < WARM_UP_CALLS; i++) {
       await this.#send([`SET @work ${i}`]);
-      await this.#send(['GET @work']);
+      for (const length of [1, 1, 1, CALLS]) await this.#send(times(length, () => 'GET @work'));
     }
     await this.#send([['EVAL', 'for i = 1, 1e7 do end', '0']]);
   }
@@ -80,7 +80,7 @@ export class CaseRunner {
   }
 
   /**
-   * Returns the median time of the later half of the case's runs. The earlier half warms up.
+   * Returns the time of a run, and what its replies must agree on.
    *
    * @throws {Refusal} If the server answers any of the case's commands with an error.
    */
@@ -94,7 +94,7 @@ export class CaseRunner {
       replyDigest ||= digest(each.agreement === 'success' ? [] : replies(), each);
       durations.push(ms);
     } while (durations.length < MAX_RUNS && performance.now() - start < ENOUGH_MS);
-    return { ms: median(durations.slice(Math.floor(durations.length / 2))), replyDigest };
+    return { ms: settledMedian(durations), replyDigest };
   }
 
   async #withPayload({ commands, dumpOf }: CommandCase): Promise<Args[]> {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { type RespServer, startKvrocks, startRedis, startRkv } from '../resp-servers.js';
 import type { BenchContext, Sample, Scenario } from '../scenario.js';
-import { SIZE_NAMES, sizedName, sizesOf } from '../sizes.js';
+import { RUN_ORDER, sizedName, sizesOf } from '../sizes.js';
 import { CASES, STEP_CASES, STEP_SCALES } from './catalog.js';
 import { Dataset } from './dataset.js';
 import { reportCommands, stepName } from './report.js';
@@ -19,7 +19,7 @@ interface Pass {
 function passesOf({ seed, sizes, cases }: BenchContext, isPeer: boolean): Pass[] {
   const elements = sizesOf(seed);
   const select = (table: object) => Object.keys(table).filter((name) => cases.test(name));
-  const compared = SIZE_NAMES.filter((label) => sizes.includes(label)).map((label) => ({
+  const compared = RUN_ORDER.filter((label) => sizes.includes(label)).map((label) => ({
     label,
     size: elements[label],
     names: select(CASES),

@@ -54,7 +54,7 @@ export interface TimedReplies {
   replies(): Plain[];
 }
 
-const encode = (args: readonly string[]): string =>
+export const encodeLatin1 = (args: readonly string[]): string =>
   `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`;
 
 function parse(chunks: readonly Buffer[]): Plain[] {
@@ -71,7 +71,7 @@ export function timePipeline(
   socket: Socket,
   commands: readonly (readonly string[])[],
 ): Promise<TimedReplies> {
-  const request = Buffer.from(commands.map(encode).join(''), 'latin1');
+  const request = Buffer.from(commands.map(encodeLatin1).join(''), 'latin1');
   const counter = new ReplyCounter(commands.length);
   const chunks: Buffer[] = [];
   return new Promise((resolve, reject) => {

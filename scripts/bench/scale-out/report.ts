@@ -1,6 +1,5 @@
 /** Compares the cluster sizes of `scale-out`. */
 import { markdownTable } from '../../lib/markdown.js';
-import type { BarGroup } from '../chart.js';
 import type { Results } from '../compare.js';
 import { caseName, SIZES, WORKLOADS, type Workload } from './cases.js';
 import { BUSIEST_NODE_CPU, CORES_PER_NODE } from './limited-cluster.js';
@@ -39,15 +38,4 @@ export function report(results: Results): string {
     `Operations per second (${BUSIEST_NODE_CPU}), with ${format(CORES_PER_NODE, 2)} cores per node:`,
     markdownTable(titles, rows),
   ].join('\n\n');
-}
-
-export function chart(results: Results): BarGroup[] {
-  return measuredWorkloads(results)
-    .filter(({ name }) => name.endsWith('uniform'))
-    .map((workload) => ({
-      title: workload.clients.name,
-      bars: pointsOf(results, workload)
-        .filter(({ rate }) => rate >= 0)
-        .map(({ name, rate }) => ({ label: name, value: rate })),
-    }));
 }

@@ -8,7 +8,7 @@ import { webCommands } from '../web-mix.js';
 import { caseName, WORKLOADS } from './cases.js';
 import { CLIENT_KINDS, type ClientKind } from './clients.js';
 import { type Layout, LimitedCluster } from './limited-cluster.js';
-import { chart, report } from './report.js';
+import { report } from './report.js';
 
 /** @param clusters - The running clusters. Any other that is needed is started and added. */
 async function* measureClients(
@@ -57,8 +57,7 @@ export const SCALE_OUT_SCENARIO: Scenario = {
   releaseParts: [
     {
       name: 'sizes',
-      flags:
-        "--repeats 3 --cases '^(Shared connections|Pool|Slot-aware), uniform, [39] nodes' --chart test-results/scale-out.svg",
+      flags: "--repeats 3 --cases '^(Shared connections|Pool|Slot-aware), uniform, [39] nodes'",
     },
     { name: 'mget', flags: "--repeats 3 --cases '^Slot-aware, (uniform|with MGET), 9 shards'" },
   ],
@@ -68,5 +67,4 @@ export const SCALE_OUT_SCENARIO: Scenario = {
     for (const clients of CLIENT_KINDS) yield* measureClients(context, clients, clusters);
   },
   report,
-  chart,
 };

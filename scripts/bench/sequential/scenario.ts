@@ -4,7 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { TempCluster } from '../../lib/cluster.js';
+import { markdownTable } from '../../lib/markdown.js';
 import { timeMs, waitFor, waitUntilIdle } from '../../lib/process.js';
+import { formatFigure, type Results } from '../compare.js';
 import { connectResp, type RespClient } from '../resp-client.js';
 import { startRedis } from '../resp-servers.js';
 import type { BenchContext, Sample, Scenario } from '../scenario.js';
@@ -80,16 +82,13 @@ async function withConnection<T>(address: string, use: (connection: RespClient) 
 
 function commandMeasurement(
   { quick }: BenchContext,
-  { name, operation, twin }: CommandCase,
+  { name, operation }: CommandCase,
   role: Role,
 ): Measurement {
   const repetition = quick ? { durationMs: 0, minCount: 1, maxCount: 1 } : REPETITION;
-  const measure = async (connection: RespClient): Promise<Metrics> => {
-    const ms = await timeOperation(connection, operation, repetition);
-    if (twin === undefined) return { ms };
-    const twinMs = await timeOperation(connection, twin, repetition);
-    return { ms, 'twin ms': twinMs, 'time ÷ twin': ms / twinMs };
-  };
+  const measure = async (connection: RespClient): Promise<Metrics> => ({
+    ms: await timeOperation(connection, operation, repetition),
+  });
   return { workload: `${name}, ${role}`, role, run: (address) => withConnection(address, measure) };
 }
 
@@ -161,11 +160,33 @@ const runOn = (start: Start) =>
     }
   };
 
+function summary(results: Results): string {
+  /** A row with rkv's time for each variant, and Redis's for the first. */
+  const row = (name: string, metric: string, variants: readonly string[]) => [
+    name.replace(/\b[A-Z]{3,}(?=s?\b)/g, '`$&`'),
+    ...[
+      ...variants.map((variant) => results.median(`${name}, ${variant}`, metric, 'rkv')),
+      results.median(`${name}, ${variants[0]}`, metric, 'Redis'),
+    ].map(formatFigure),
+  ];
+  return [
+    markdownTable(
+      ['Request', 'On the leader', 'Through a follower', 'Redis'],
+      COMMAND_CASES.map(({ name }) => row(name, 'ms', ROLES)),
+    ),
+    markdownTable(
+      ['Application', 'Warm cluster', 'New cluster', 'Redis'],
+      APPLICATIONS.map(({ name }) => row(name, 'ms per task', ['warm cluster', 'new cluster'])),
+    ),
+  ].join('\n\n');
+}
+
 export const SEQUENTIAL_SCENARIO: Scenario = {
   name: 'sequential',
   description: 'one client that waits for each reply, and the tasks of Sidekiq and Celery',
   requires: ['redis-cli', 'sidekiq'],
   run: runOn(startCluster),
   references: [{ name: 'Redis', program: 'redis-server', run: runOn(startSingleRedis) }],
+  summary,
   releaseParts: [{ flags: '--repeats 3' }],
 };
