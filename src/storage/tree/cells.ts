@@ -14,7 +14,7 @@
  */
 
 import { ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
-import type { ByteKey } from '../../common/bytes.js';
+import { type ByteKey, getLatin1 } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
 
@@ -63,9 +63,9 @@ export function inlineCells(elements: readonly CellContents[]): string {
     scratch.varint(2 * value.length);
     scratch.latin1(name);
     const at = scratch.advance(value.length);
-    scratch.buffer.set(value, at);
+    if (value.length > 0) scratch.buffer.set(value, at);
   }
-  return scratch.buffer.toString('latin1', 0, scratch.offset);
+  return getLatin1(scratch.buffer, 0, scratch.offset);
 }
 
 /** Copies cells to the start of a reused buffer, which V8 reads several times faster than a string. */
@@ -75,10 +75,15 @@ export function toScratch(cells: string): Uint8Array {
   return scratch.buffer;
 }
 
+const FNV_OFFSET_BASIS = 0x811c9dc5 | 0;
+const FNV_PRIME = 0x01000193;
+/** Up to this size, reading a cell in place is faster than `toScratch`. */
+const SHORT_CELL_BYTES = 96;
+
 /** FNV-1a over a cell, as a signed 32-bit integer. The finalizer makes it suitable for sums. */
 export function cellChecksum(cells: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5 | 0;
-  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (cells[at] as number), 0x01000193);
+  let hash = FNV_OFFSET_BASIS;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (cells[at] as number), FNV_PRIME);
   return mix32(hash);
 }
 
@@ -210,7 +215,11 @@ export class CellCursor {
 
   get checksum(): number {
     const { cells, start, end } = this;
-    return cellChecksum(toScratch(cells.slice(start, end)), 0, end - start);
+    if (end - start > SHORT_CELL_BYTES)
+      return cellChecksum(toScratch(cells.slice(start, end)), 0, end - start);
+    let hash = FNV_OFFSET_BASIS;
+    for (let at = start; at < end; at++) hash = Math.imul(hash ^ cells.charCodeAt(at), FNV_PRIME);
+    return mix32(hash);
   }
 
   /** Negative, zero or positive if the cell's name is before, equal to or after `name`. */

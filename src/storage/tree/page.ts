@@ -7,7 +7,7 @@
 import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
-import { decodeUint, encodeUint } from '../../common/integers.js';
+import { decodeUint, putUint32 } from '../../common/integers.js';
 import {
   CellCursor,
   cellChecksum,
@@ -141,15 +141,24 @@ const ID_AT = VERSION_AT + NUMBER_BYTES;
 const CHECKSUM_AT = ID_AT + PAGE_ID_BYTES;
 const CHECKSUM_BYTES = 4;
 
-const childCell = ({ lowerBound, count, bytes, version, id, checksum }: PageRef): string =>
-  separatorCell(
-    lowerBound,
-    encodeUint(count, COUNT_BYTES) +
-      encodeUint(bytes, NUMBER_BYTES) +
-      encodeUint(version, NUMBER_BYTES) +
-      encodeUint(id, PAGE_ID_BYTES) +
-      encodeUint(checksum >>> 0, CHECKSUM_BYTES),
-  );
+const childFields = Buffer.alloc(CHECKSUM_AT + CHECKSUM_BYTES);
+
+/** Writes a big-endian integer of five or six bytes. */
+function putField(offset: number, width: number, value: number): void {
+  const high = Math.floor(value / 2 ** 32);
+  if (width === 6) childFields[offset] = high >>> 8;
+  childFields[offset + width - 5] = high;
+  putUint32(childFields, offset + width - 4, value >>> 0);
+}
+
+function childCell({ lowerBound, count, bytes, version, id, checksum }: PageRef): string {
+  putField(0, COUNT_BYTES, count);
+  putField(BYTES_AT, NUMBER_BYTES, bytes);
+  putField(VERSION_AT, NUMBER_BYTES, version);
+  putField(ID_AT, PAGE_ID_BYTES, id);
+  putUint32(childFields, CHECKSUM_AT, checksum);
+  return separatorCell(lowerBound, toByteKey(childFields));
+}
 
 /** The cells of an inner page with these children. */
 export function childCells(refs: readonly PageRef[]): string {

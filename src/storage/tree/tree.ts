@@ -7,8 +7,9 @@
  * The algorithm is therefore part of the log format, and changing it needs a new entry version.
  *
  * All operations work on one open leaf, whose ancestors are open too. A page's parent is updated only
- * when the page is closed, so operations in ascending order visit and rewrite each page once. Splits and
- * merges are never put off, which keeps the result independent of what was read between the edits.
+ * when the page is closed, and a leaf collects ascending edits in a `Splice`, so operations in ascending
+ * order visit and rewrite each page once. Splits and merges are never put off, which keeps the result
+ * independent of what was read between the edits.
  *
  * Pages are merged only when the result fits, and never share elements with a sibling. The height
  * stays logarithmic in the number of insertions (Sen and Tarjan, "Deletion Without Rebalancing in
@@ -25,7 +26,6 @@ import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/
 import {
   CELL_OVERHEAD_BYTES,
   CellCursor,
-  inlineCell,
   inlineCellBytes,
   inlineCells,
   isTruncated,
@@ -112,6 +112,24 @@ interface PathStep {
   readonly previousStart: number | null;
 }
 
+/**
+ * The edits of an open leaf that its `cells` do not show yet: `text` replaces the offsets
+ * `start <= offset < end`. Copying the leaf for each edit would cost more than the edit itself.
+ *
+ * For example, a leaf has the cells `a c e g`. Inserting `b` makes a splice of `b` in place of nothing.
+ * Deleting `e` extends it to `b c` in place of `c e`. A search for `f` or `g` then needs only the cells
+ * after the splice. A search for `c` first has the splice applied, as does closing the leaf.
+ */
+interface Splice {
+  readonly start: number;
+  readonly end: number;
+  readonly text: string;
+  /** The index, in the edited leaf, of the cell at `end`. */
+  readonly endIndex: number;
+  /** The last name that was inserted or deleted. No name before `end` is above it. */
+  readonly lastName: ByteKey;
+}
+
 interface OpenPage {
   readonly kind: TreePage['kind'];
   /** Null for the root. */
@@ -125,11 +143,17 @@ interface OpenPage {
   readonly totals: Summary;
   /** Like `count`, does not reflect the changes of an open child. */
   cells: string;
+  splice: Splice | null;
   count: number;
   isChanged: boolean;
-  /** The most recently used cell, from which a search can continue. */
+  /**
+   * The most recently used cell, from which a search can continue: the number of the page's elements
+   * before it, and its offset in `cells`. It is never before the end of `splice`.
+   */
   hintIndex: number;
   hintOffset: number;
+  /** In an inner page, the offset of the cell before the hint. */
+  hintPreviousStart: number | null;
 }
 
 /** An iteration over the positions `start <= index < end`. */
@@ -176,15 +200,29 @@ const copyPath = (page: OpenPage): OpenPage => ({
   step: page.step && { ...page.step, parent: copyPath(page.step.parent) },
 });
 
+function applySplice(leaf: OpenPage): void {
+  if (leaf.splice === null) return;
+  const { start, end, text } = leaf.splice;
+  leaf.cells = replaceCells(leaf.cells, start, end, text);
+  leaf.hintOffset += text.length - (end - start);
+  leaf.splice = null;
+}
+
 /** Returns a cursor whose next cell is the leaf's element at `index`, and moves the hint there. */
 function cursorBefore(leaf: OpenPage, index: number): CellCursor {
+  if (index < (leaf.splice?.endIndex ?? 0)) applySplice(leaf);
+  if (index < leaf.hintIndex) rewindHint(leaf);
   const { cells, count, hintIndex, hintOffset } = leaf;
-  if (index === count) return new CellCursor(cells, cells.length);
-  const usesHint = hintIndex <= index;
-  const cell = new CellCursor(cells, usesHint ? hintOffset : 0);
-  leaf.hintOffset = cell.skip(usesHint ? index - hintIndex : index);
+  const cell = new CellCursor(cells, index === count ? cells.length : hintOffset);
+  leaf.hintOffset = cell.skip(index - hintIndex);
   leaf.hintIndex = index;
   return cell;
+}
+
+/** Moves the hint to the first cell that can be searched. */
+function rewindHint(leaf: OpenPage): void {
+  leaf.hintIndex = leaf.splice?.endIndex ?? 0;
+  leaf.hintOffset = leaf.splice?.end ?? 0;
 }
 
 /** The size in bytes above which each kind of page is split. */
@@ -548,10 +586,12 @@ export class Tree {
     if (this.#lastPosition?.name === name) return this.#lastPosition;
     this.#scan = null;
     const leaf = this.#seek(null, name);
+    if (leaf.splice !== null && name <= leaf.splice.lastName) applySplice(leaf);
     const cell = new CellCursor(leaf.cells, leaf.hintOffset);
-    const usesHint = leaf.hintIndex > 0 && cell.next() && cell.compareName(name) <= 0;
-    let index = usesHint ? leaf.hintIndex : 0;
-    cell.end = usesHint ? leaf.hintOffset : 0;
+    const hasAdvanced = leaf.hintOffset > (leaf.splice?.end ?? 0);
+    if (hasAdvanced && !(cell.next() && cell.compareName(name) <= 0)) rewindHint(leaf);
+    let index = leaf.hintIndex;
+    cell.end = leaf.hintOffset;
     let order = -1;
     while (order < 0 && cell.next()) {
       order = cell.compareName(name);
@@ -612,9 +652,16 @@ export class Tree {
     while (page.kind === 'inner') {
       let { rank, count, lowerBound, upperBound } = page;
       const { cells } = page;
-      const cell = cellAt(cells, 0);
-      let start = 0;
-      let previousStart: number | null = null;
+      let start = page.hintOffset;
+      let previousStart = page.hintPreviousStart;
+      let cell = cellAt(cells, start);
+      if (index === null ? cell.compareName(name as ByteKey) <= 0 : index > rank + page.hintIndex)
+        rank += page.hintIndex;
+      else if (start > 0) {
+        start = 0;
+        previousStart = null;
+        cell = cellAt(cells, start);
+      }
       // `start`, `rank` and `count` describe the candidate child. `cell` is one child ahead, since
       // that child's name is the candidate's upper bound.
       for (count = childCount(cell); cell.next(); count = childCount(cell)) {
@@ -630,6 +677,9 @@ export class Tree {
       const child = childRef(cellAt(cells, start));
       if (start > 0) lowerBound = child.lowerBound;
       const step = { parent: page, child, start, end: cell.start, previousStart };
+      page.hintIndex = rank - page.rank;
+      page.hintOffset = start;
+      page.hintPreviousStart = previousStart;
       const loaded = rank === index && count <= maxUnlinkCount ? EMPTY_LEAF : this.#load(child);
       page = this.#openPage(loaded as TreePage, step, rank, lowerBound, upperBound);
     }
@@ -651,10 +701,12 @@ export class Tree {
       upperBound,
       totals: { count: this.#count, bytes: this.#bytes, checksum: this.#checksum },
       cells,
+      splice: null,
       count: step?.child.count ?? this.#count,
       isChanged: false,
       hintIndex: 0,
       hintOffset: 0,
+      hintPreviousStart: null,
     };
     return this.#open;
   }
@@ -678,6 +730,7 @@ export class Tree {
       scan.readCount = scan.end - scan.start - (end - start);
       this.#scan = scan;
       const leaf = this.#seek(reverse ? end - 1 : start, null);
+      applySplice(leaf);
       const index = Math.max(start, leaf.rank);
       const count = Math.min(end, leaf.rank + leaf.count) - index;
       assert(count > 0, 'the counts of a tree must add up');
@@ -692,7 +745,8 @@ export class Tree {
   }
 
   /** Encodes an element, and writes the pages for its name's tail and its value if it needs them. */
-  #toCell({ name, value }: Element): string {
+  #toCell(element: Element): string {
+    const { name, value } = element;
     if (name.length > MAX_INLINE_NAME_BYTES) {
       const tail = {
         bytes: fromByteKey(name.slice(NAME_PREFIX_BYTES)),
@@ -701,8 +755,7 @@ export class Tree {
       this.#write(tail.pageId, { kind: 'value', version: 0, value: tail.bytes });
       return withTruncatedName(this.#toCell({ name: '', value }), name, tail);
     }
-    if (!this.#isOutOfLine(value))
-      return inlineCell(name, value.length === 0 ? '' : toByteKey(value));
+    if (!this.#isOutOfLine(value)) return inlineCells([element]);
     const id = this.#nextPageId++;
     this.#write(id, { kind: 'value', version: 0, value });
     return outOfLineCell(name, value, id);
@@ -731,15 +784,22 @@ export class Tree {
     }
     const added = new CellCursor(element === null ? '' : this.#toCell(element));
     if (added.next()) this.#addToTotals(1, added.elementBytes, added.checksum);
-    const cells = replaceCells(leaf.cells, start, cell.end, added.cells);
-    const hasShrunk = cells.length < leaf.cells.length;
-    leaf.cells = cells;
+    const { cells, splice } = leaf;
+    const text = splice ? splice.text + cells.slice(splice.end, start) + added.cells : added.cells;
+    leaf.splice = {
+      start: splice?.start ?? start,
+      end: cell.end,
+      text,
+      endIndex: index - leaf.rank + Number(element !== null),
+      lastName: element === null ? cell.name : element.name,
+    };
+    rewindHint(leaf);
     leaf.count += Number(element !== null) - deleteCount;
     leaf.isChanged = true;
-    leaf.hintIndex = index - leaf.rank;
-    leaf.hintOffset = start;
+    const size = cells.length + text.length - (cell.end - leaf.splice.start);
+    const hasShrunk = added.cells.length < cell.end - start;
     const limit = (leaf.step === null ? this.#rootLimits : this.#limits).leaf;
-    if (cells.length > limit || (hasShrunk && cells.length <= MIN_FILL * limit))
+    if (size > limit || (hasShrunk && size <= MIN_FILL * limit))
       this.#closeLeaf(hasShrunk, splitPoint);
   }
 
@@ -754,6 +814,7 @@ export class Tree {
       return;
     }
     const leaf = this.#seek(this.#count, cellAt(cells, 0).name);
+    applySplice(leaf);
     const appended = summarize({ kind: 'leaf', version: 0, cells });
     const splitPoint = { before: leaf.cells, cells, summary: appended };
     this.#addToTotals(appended.count, appended.bytes, appended.checksum);
@@ -808,10 +869,12 @@ export class Tree {
    * @param hasShrunk - Whether to try merging the page with a sibling, and likewise its ancestors.
    */
   #closePage(hasShrunk = false, splitPoint: SplitPoint = 'middle'): void {
-    const { kind, step, totals, cells, isChanged } = this.#open as OpenPage;
+    const open = this.#open as OpenPage;
+    const { kind, step, totals } = open;
     this.#open = step?.parent ?? null;
-    if (!isChanged) return;
-    let page = this.#newPage(kind, cells);
+    if (!open.isChanged) return;
+    applySplice(open);
+    let page = this.#newPage(kind, open.cells);
     if (step === null) {
       while (isOverfull(page, this.#rootLimits))
         page = this.#newPage(
@@ -827,6 +890,11 @@ export class Tree {
     this.#countOversizeBytes(parent.cells);
     parent.count += this.#count - totals.count;
     parent.isChanged = true;
+    // The hint is at the child's cell. If that is gone, another cell must be found from the start.
+    if (children.length === 0) {
+      rewindHint(parent);
+      parent.hintPreviousStart = null;
+    }
     if (hasShrunk) parent.cells = this.#mergeIfUnderfull(parent.cells, step);
     if (hasShrunk || isOverfull(parent, this.#limits)) this.#closePage(hasShrunk, splitPoint);
   }

@@ -43,7 +43,7 @@ const NAMINGS = {
 type Naming = keyof typeof NAMINGS;
 
 const ACTIONS = ['insert', 'prepend', 'append', 'replace', 'delete', 'cut', 'undo'] as const;
-type Action = (typeof ACTIONS)[number];
+type Action = (typeof ACTIONS)[number] | 'sweep';
 
 /** Makes the same random edits to a tree and to an array. */
 class Model {
@@ -60,6 +60,7 @@ class Model {
 
   run(tree: Tree, action: Action, size: number): void {
     if (action === 'cut') this.#cut(tree);
+    else if (action === 'sweep') this.#sweep(tree, size);
     else if (action === 'undo') {
       const [entries, editCount] = [this.entries.slice(), tree.edits.length];
       for (const undone of ['insert', 'cut', 'replace'] as const) {
@@ -120,6 +121,25 @@ class Model {
     tree.set(name, value === null ? null : fromByteKey(value));
   }
 
+  /** Edits in ascending order, like a command with many members. Sometimes reads or takes a checkpoint. */
+  #sweep(tree: Tree, size: number): void {
+    const { below } = this.#random;
+    let index = below(this.entries.length + 1);
+    for (let i = 0; i < size && index < this.entries.length; i++, index += below(3)) {
+      const [name] = this.entries[index]!;
+      const isNamed = this.#naming !== 'list';
+      if (isNamed && below(2) === 0) assert.equal(tree.rank(name), index);
+      const successor = isNamed ? `${name}\0` : '';
+      const kind = below(3);
+      if (kind === 0) this.#splice(tree, index, 1, null);
+      else if (kind === 1) this.#splice(tree, index, 1, [name, this.#value()]);
+      else if (!isNamed || successor !== this.entries[index + 1]?.[0])
+        this.#splice(tree, ++index, 0, [successor, this.#value()]);
+      if (isNamed && below(4) === 0) assert.equal(tree.rank(successor), this.#rank(successor));
+      if (below(20) === 0) tree.checkpoint();
+    }
+  }
+
   /** Removes a head, a tail or a middle part, and sometimes puts its first element back. */
   #cut(tree: Tree): void {
     const { length } = this.entries;
@@ -155,7 +175,7 @@ class Model {
 
 describe('against an array', () => {
   const step = fc.tuple(
-    fc.constantFrom(...ACTIONS, 'insert'),
+    fc.constantFrom<Action>(...ACTIONS, 'insert', 'sweep', 'sweep'),
     fc.constantFrom<number>(1, 2, 10, 80),
   );
   const writes = fc.array(fc.array(step, { maxLength: 4 }), { minLength: 3, maxLength: 12 });
@@ -363,14 +383,14 @@ it('rejects an edit outside the tree, and ignores an empty one', () => {
   expect(pages.size).toBe(0);
 });
 
-// Replicas repeat logged edits, so a different digest means a new version of the log entry format.
-it('turns a fixed sequence of edits into the same pages as ever', () => {
+/** Runs each action as one write on trees of several shapes, and hashes the pages after each. */
+function digestOf(actions: readonly Action[]): string {
   const digest = createHash('sha256');
   for (const naming of ['list', 'short', 'longPrefix'] as const) {
     for (const pageBytes of [32, 1024]) {
       const stored = new StoredTree(pageBytes);
       const model = new Model(1, naming, pageBytes);
-      for (const action of ['insert', 'append', 'prepend', ...ACTIONS, 'cut', 'delete'] as const) {
+      for (const action of actions) {
         stored.write((tree) => model.run(tree, action, 150));
         digest.update(encodeTreeValue(stored.root));
         for (const [id, page] of [...stored.pages].sort(([a], [b]) => a - b))
@@ -378,7 +398,36 @@ it('turns a fixed sequence of edits into the same pages as ever', () => {
       }
     }
   }
-  expect(digest.digest('hex')).toMatchInlineSnapshot(
-    `"117b11b32edd1e89985eb3d1e611ebd31c30a2734644074e4d66180750e9c78d"`,
+  return digest.digest('hex');
+}
+
+// Replicas repeat logged edits, so a different digest means a new version of the log entry format.
+it('turns a fixed sequence of edits into the same pages as ever', () => {
+  expect(digestOf(['insert', 'append', 'prepend', ...ACTIONS, 'cut', 'delete'])).toBe(
+    '117b11b32edd1e89985eb3d1e611ebd31c30a2734644074e4d66180750e9c78d',
   );
+  expect(digestOf(['insert', 'insert', 'insert', ...Array<Action>(8).fill('sweep')])).toBe(
+    '7a087bd5d22eb4b929ff97157e513fc4c1356d84cda182ad1f5f03069ed5389d',
+  );
+});
+
+it('copies a leaf as it is after the edits so far', () => {
+  const tree = filled(1024, 10).open();
+  tree.set(padded(0), null);
+  const copy = new StoredTree(1024).open();
+  for (const item of tree.contents()) copy.edit(appendEdit(item, copy.count));
+  expect(toEntries(copy.select(0, Infinity))).toEqual(toEntries(tree.select(0, Infinity)));
+});
+
+it('rolls back ascending edits of one leaf to a checkpoint between them', () => {
+  const stored = filled(1024, 10);
+  stored.write((tree) => {
+    tree.set(padded(1), null);
+    tree.checkpoint();
+    tree.set(padded(3), null);
+    tree.rollBack(1);
+    tree.set(padded(5), null);
+  });
+  const names = toEntries(stored.open().select(0, Infinity)).map(([name]) => name);
+  expect(names).toEqual([0, 2, 3, 4, 6, 7, 8, 9].map(padded));
 });
