@@ -128,12 +128,18 @@ export class ByteWriter {
 
   /** Writes a length-prefixed byte string. */
   bytes(value: Uint8Array): void {
-    const { length } = value;
-    this.varint(length);
+    this.varint(value.length);
+    this.raw(value);
+  }
+
+  /** Writes the bytes `start <= offset < end` without a length prefix. */
+  raw(value: Uint8Array, start = 0, end = value.length): void {
+    const length = end - start;
     const at = this.advance(length);
     const buffer = this.buffer;
-    if (length > SHORT_COPY_BYTES) buffer.set(value, at);
-    else for (let i = 0; i < length; i++) buffer[at + i] = value[i] as number;
+    if (length > SHORT_COPY_BYTES)
+      buffer.set(length === value.length ? value : value.subarray(start, end), at);
+    else for (let i = 0; i < length; i++) buffer[at + i] = value[start + i] as number;
   }
 
   /** Writes the contents of another writer as a length-prefixed byte string. */

@@ -102,7 +102,7 @@ function readTagged(lua: LuaStack, table: number, read: (index: number) => Reply
 function readTable(lua: LuaStack, table: number, read: (index: number) => Reply): Reply {
   lua.charge(TABLE_STEPS);
   const { top } = lua;
-  const tagged = lua.tableShape(table).maxIndex === null ? readTagged(lua, table, read) : null;
+  const tagged = lua.arrayShape(table) === null ? readTagged(lua, table, read) : null;
   lua.top = top;
   if (tagged !== null) return tagged;
   const items: Reply[] = [];

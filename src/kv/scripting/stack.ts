@@ -1,5 +1,7 @@
 /** A binary-safe view of Lua's C API. JavaScript strings are latin1: one character per byte. */
-import { copyRange, getLatin1 } from '../../common/bytes.js';
+import { ByteWriter } from '../../common/byte-codec.js';
+import { copyRange, EMPTY_BYTES, getLatin1 } from '../../common/bytes.js';
+import { ByteSpan } from '../../storage/tree/element-view.js';
 import { type LuaApi, type LuaInstance, verify } from './wasm.js';
 
 const TYPES = [
@@ -34,6 +36,9 @@ const HOST_VALUE_BYTES = 64;
 export type HostFunction = (lua: LuaStack) => number;
 export type Library = Readonly<Record<string, HostFunction>>;
 type Scalar = null | boolean | number | string | Uint8Array;
+
+const span = new ByteSpan();
+const builder = new ByteWriter();
 
 /** The stack of one Lua thread. Indexes start at 1; negative ones count from the top. */
 export class LuaStack {
@@ -112,6 +117,14 @@ export class LuaStack {
     return copyRange(this.#instance.heap, pointer, this.#chargeString(index, pointer));
   }
 
+  /** Like `bytes`, without the copy, for `pushWritten`. The result is valid until the next use of the stack. */
+  span(index: number): ByteSpan {
+    const pointer = this.#api.luaL_checklstring(this.#state, index, 0);
+    const end = pointer + this.#chargeString(index, pointer);
+    span.set(this.#instance.heap, pointer, end);
+    return span;
+  }
+
   /**
    * Gives access to a string without copying it, for as long as it stays on the stack. Call the result
    * for each access: growing the heap invalidates a view.
@@ -129,9 +142,9 @@ export class LuaStack {
   }
 
   /** Accounts for converting one value of a table into a host value. */
-  chargeValue(steps: number): void {
+  chargeValue(steps: number, hostBytes = HOST_VALUE_BYTES): void {
     this.charge(steps);
-    this.#instance.allocateOnHost(HOST_VALUE_BYTES);
+    this.#instance.allocateOnHost(hostBytes);
   }
 
   /** Returns 1, so that a host function can end with `return lua.push(result)`. */
@@ -146,6 +159,18 @@ export class LuaStack {
       this.#instance.release(pointer);
     }
     return 1;
+  }
+
+  /** Pushes the bytes that `write` produces as a string. `write` must not run Lua code. */
+  pushWritten(write: (out: ByteWriter) => void): 1 {
+    try {
+      write(builder);
+      return this.push(builder.buffer.subarray(0, builder.offset));
+    } finally {
+      builder.reset();
+      // The span would keep the memory of a discarded interpreter alive.
+      span.set(EMPTY_BYTES);
+    }
   }
 
   /** Pushes `length` bytes of the string at an index, without copying them to the host. */
@@ -241,31 +266,35 @@ export class LuaStack {
     this.#api.lua_rawset(this.#state, table);
   }
 
-  /** Calls `visit` with the stack indexes of each key and value. Keys must not be converted. */
-  forEachPair(table: number, visit: (key: number, value: number) => void): void {
+  /**
+   * Calls `visit` with the stack indexes of each key and value. Keys must not be converted.
+   *
+   * @param visit - Returns false to end the iteration.
+   */
+  forEachPair(table: number, visit: (key: number, value: number) => unknown): void {
     this.reserve();
     this.push(null);
     const key = this.top;
     while (this.#api.lua_next(this.#state, table)) {
       this.charge(PAIR_STEPS);
-      visit(key, key + 1);
-      this.top = key;
+      const isDone = visit(key, key + 1) === false;
+      this.top = isDone ? key - 1 : key;
+      if (isDone) return;
     }
   }
 
-  /** Returns the number of pairs, and the highest key if all keys are positive integers. */
-  tableShape(table: number): { size: number; maxIndex: number | null } {
-    let size = 0;
-    let maxIndex: number | null = 0;
+  /** Returns the number of pairs and the highest key, or null unless all keys are positive integers. */
+  arrayShape(table: number): { size: number; maxIndex: number } | null {
+    const shape = { size: 0, maxIndex: 0 };
+    let isArray = true;
     this.forEachPair(table, (key) => {
-      size++;
       const index = this.type(key) === 'number' ? this.number(key) : 0;
-      maxIndex =
-        maxIndex !== null && index >= 1 && Number.isInteger(index)
-          ? Math.max(maxIndex, index)
-          : null;
+      shape.size++;
+      shape.maxIndex = Math.max(shape.maxIndex, index);
+      isArray = index >= 1 && Number.isInteger(index);
+      return isArray;
     });
-    return { size, maxIndex };
+    return isArray ? shape : null;
   }
 
   /** Pops a value into the registry and returns its key. */

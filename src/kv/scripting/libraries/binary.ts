@@ -1,5 +1,7 @@
 /** Fixed-width numbers, for `struct` and `cmsgpack`. */
 
+import type { ByteWriter } from '../../../common/byte-codec.js';
+
 export interface NumberFormat {
   readonly kind: 'signed' | 'unsigned' | 'float';
   /** In bytes. Integers wider than 8 bytes are padded with zeros. */
@@ -7,7 +9,7 @@ export interface NumberFormat {
 }
 
 /** Execution budget for encoding or decoding one value. */
-export const VALUE_STEPS = 50;
+export const VALUE_STEPS = 20;
 
 /** Truncates like a C cast on x86-64, where a value out of range becomes the lowest integer. */
 export const toInt64 = (value: number): bigint =>
@@ -16,20 +18,22 @@ export const toInt64 = (value: number): bigint =>
 export const toUint64 = (value: number): bigint =>
   value >= 2 ** 63 && value < 2 ** 64 ? BigInt(value) : BigInt.asUintN(64, toInt64(value));
 
-export function encodeNumber(
+const word = new DataView(new ArrayBuffer(8));
+
+export function writeNumber(
+  out: ByteWriter,
   value: number,
   { kind, size }: NumberFormat,
   littleEndian = false,
-): string {
-  const padded = Buffer.allocUnsafe(Math.max(size, 8)).fill(0);
-  if (kind !== 'float') padded.writeBigUInt64LE(toUint64(value));
-  else if (size === 4) padded.writeFloatLE(value);
-  else padded.writeDoubleLE(value);
-  const bytes = padded.subarray(0, size);
-  return (littleEndian ? bytes : bytes.reverse()).toString('latin1');
+): void {
+  if (kind !== 'float') word.setBigUint64(0, toUint64(value), true);
+  else if (size === 4) word.setFloat32(0, value, true);
+  else word.setFloat64(0, value, true);
+  for (let i = 0; i < size; i++) {
+    const significance = littleEndian ? i : size - 1 - i;
+    out.byte(significance < 8 ? word.getUint8(significance) : 0);
+  }
 }
-
-const word = new DataView(new ArrayBuffer(8));
 
 /** The number must lie within `bytes`. */
 export function decodeNumber(

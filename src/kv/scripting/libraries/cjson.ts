@@ -1,5 +1,16 @@
 /** The `cjson` library (Lua CJSON 2.1). Unlike `JSON`, it passes arbitrary bytes through strings. */
+import type { ByteWriter } from '../../../common/byte-codec.js';
 import { formatDouble } from '../../../common/double.js';
+import {
+  BACKSLASH,
+  CLOSE_ARRAY,
+  CLOSE_OBJECT,
+  COLON,
+  COMMA,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
+  QUOTE,
+} from '../../json/scan.js';
 import type { HostFunction, Library, LuaStack } from '../stack.js';
 import { VALUE_STEPS } from './binary.js';
 
@@ -17,103 +28,144 @@ export const defaultJsonSettings = () => ({
 
 export type JsonSettings = ReturnType<typeof defaultJsonSettings>;
 
-const ESCAPE_STEPS = 20;
-/** Escaping can make a string six times longer, which is charged after each slice. */
-const SLICE_BYTES = 64 * 1024;
+const ESCAPE_STEPS = 4;
+const ESCAPED_RUN_STEPS = 50;
+const TOKEN_STEPS = 8;
+/** The cost of converting a number with a fraction or an exponent, or of trying to. */
+const FLOAT_STEPS = 100;
 
-function quote(lua: LuaStack, text: string): string {
-  let quoted = '"';
-  for (let start = 0; start < text.length; start += SLICE_BYTES) {
-    const json = JSON.stringify(text.slice(start, start + SLICE_BYTES));
-    lua.charge(json.length);
-    quoted += json.slice(1, -1).replace(/[/\x7f]/g, (character) => {
-      lua.charge(ESCAPE_STEPS);
-      return character === '/' ? '\\/' : '\\u007f';
-    });
+/** The escape sequence of each byte, or an empty string if it needs none. */
+const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
+  const character = String.fromCharCode(byte);
+  if (character === '/') return '\\/';
+  if (character === '\x7f') return '\\u007f';
+  const escaped = JSON.stringify(character).slice(1, -1);
+  return escaped === character ? '' : escaped;
+});
+const NEEDS_ESCAPE = Uint8Array.from(ESCAPES, ({ length }) => length);
+
+function writeString(lua: LuaStack, index: number, out: ByteWriter): void {
+  const { bytes, start, end } = lua.span(index);
+  out.byte(QUOTE);
+  for (let from = start; from < end; ) {
+    // Makes room for the rest of the string, and then gives back what follows the next escape.
+    let to = out.advance(end - from);
+    const { buffer } = out;
+    while (from < end && NEEDS_ESCAPE[bytes[from] as number] === 0)
+      buffer[to++] = bytes[from++] as number;
+    out.offset = to;
+    if (from === end) break;
+    const escaped = ESCAPES[bytes[from++] as number] as string;
+    lua.chargeValue(ESCAPE_STEPS, escaped.length - 1);
+    out.latin1(escaped);
   }
-  return `${quoted}"`;
+  out.byte(QUOTE);
 }
 
-/** Formats a finite number like C's `%.{precision}g`. */
+/** Formats a finite number other than zero like C's `%.{precision}g`. */
 function formatGeneral(value: number, precision: number): string {
-  if (Object.is(value, -0)) return '-0';
-  if (Number.isInteger(value) && Math.abs(value) < 10 ** precision) return String(value);
   const rounded = value.toExponential(precision - 1);
   const [mantissa = 0, exponent = 0] = rounded.split('e').map(Number);
   if (exponent >= -4 && exponent < precision) return String(Number(rounded));
   return `${mantissa}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`;
 }
 
-/** Encodes the first argument. */
-function encodeDocument(lua: LuaStack, settings: JsonSettings): string {
-  function encodeValue(index: number, depth: number): string {
-    lua.chargeValue(VALUE_STEPS);
-    const type = lua.type(index);
-    if (type === 'string') return quote(lua, lua.text(index));
-    if (type === 'number') return encodeNumber(lua.number(index));
-    if (type === 'boolean') return String(lua.boolean(index));
-    if (type === 'nil' || type === 'userdata') return 'null';
-    if (type !== 'table') lua.fail(`Cannot serialise ${type}: type not supported`);
-    if (depth > settings.maxEncodeDepth) lua.fail(`Cannot serialise, excessive nesting (${depth})`);
-    const length = arrayLength(index);
-    return length > 0 ? encodeArray(index, length, depth + 1) : encodeObject(index, depth + 1);
+class Encoder {
+  readonly #lua: LuaStack;
+  readonly #settings: JsonSettings;
+  readonly #out: ByteWriter;
+
+  constructor(lua: LuaStack, settings: JsonSettings, out: ByteWriter) {
+    this.#lua = lua;
+    this.#settings = settings;
+    this.#out = out;
   }
 
-  function encodeNumber(value: number): string {
-    const { precision, encodesInvalidNumbers } = settings;
-    lua.charge(VALUE_STEPS);
+  /** Writes the value at a positive stack index. */
+  writeValue(index: number, depth: number): void {
+    const lua: LuaStack = this.#lua;
+    lua.chargeValue(VALUE_STEPS);
+    const type = lua.type(index);
+    if (type === 'string') writeString(lua, index, this.#out);
+    else if (type === 'number') this.#out.latin1(this.#format(lua.number(index)));
+    else if (type === 'boolean') this.#out.latin1(lua.boolean(index) ? 'true' : 'false');
+    else if (type === 'nil' || type === 'userdata') this.#out.latin1('null');
+    else if (type !== 'table') lua.fail(`Cannot serialise ${type}: type not supported`);
+    else if (depth > this.#settings.maxEncodeDepth)
+      lua.fail(`Cannot serialise, excessive nesting (${depth})`);
+    else {
+      const length = this.#arrayLength(index);
+      if (length > 0) this.#writeArray(index, length, depth + 1);
+      else this.#writeObject(index, depth + 1);
+    }
+  }
+
+  #format(value: number): string {
+    const { precision, encodesInvalidNumbers } = this.#settings;
+    if (Number.isInteger(value) && Math.abs(value) < 10 ** precision)
+      return Object.is(value, -0) ? '-0' : String(value);
+    this.#lua.charge(FLOAT_STEPS);
     if (Number.isFinite(value)) return formatGeneral(value, precision);
-    if (!encodesInvalidNumbers) lua.fail('Cannot serialise number: must not be NaN or Inf');
+    if (!encodesInvalidNumbers) this.#lua.fail('Cannot serialise number: must not be NaN or Inf');
     return encodesInvalidNumbers === 'null' ? 'null' : formatDouble(value);
   }
 
   /** Returns 0 for a table that is encoded as an object. */
-  function arrayLength(table: number): number {
-    const { sparseRatio, sparseSafeLength, encodesSparseAsObject } = settings;
-    const { size, maxIndex } = lua.tableShape(table);
-    if (maxIndex === null) return 0;
+  #arrayLength(table: number): number {
+    const { sparseRatio, sparseSafeLength, encodesSparseAsObject } = this.#settings;
+    const shape = this.#lua.arrayShape(table);
+    if (shape === null) return 0;
+    const { size, maxIndex } = shape;
     if (sparseRatio === 0 || maxIndex <= Math.max(size * sparseRatio, sparseSafeLength))
       return maxIndex;
-    return encodesSparseAsObject ? 0 : lua.fail('Cannot serialise table: excessively sparse array');
+    if (encodesSparseAsObject) return 0;
+    return this.#lua.fail('Cannot serialise table: excessively sparse array');
   }
 
-  function encodeArray(table: number, length: number, depth: number): string {
-    let json = '';
+  #writeArray(table: number, length: number, depth: number): void {
+    const lua = this.#lua;
+    const item = lua.top + 1;
     for (let i = 1; i <= length; i++) {
+      this.#out.byte(i === 1 ? OPEN_ARRAY : COMMA);
       lua.getItem(table, i);
-      json += (json && ',') + encodeValue(lua.top, depth);
+      this.writeValue(item, depth);
       lua.pop();
     }
-    return `[${json}]`;
+    this.#out.byte(CLOSE_ARRAY);
   }
 
-  function encodeObject(table: number, depth: number): string {
-    let json = '';
+  #writeObject(table: number, depth: number): void {
+    const lua = this.#lua;
+    const out = this.#out;
+    out.byte(OPEN_OBJECT);
+    const start = out.offset;
     lua.forEachPair(table, (key, value) => {
-      if (!lua.isStringOrNumber(key))
-        lua.fail(`Cannot serialise ${lua.type(key)}: table key must be a number or string`);
-      const name = encodeValue(key, depth);
-      json += `${json && ','}${lua.type(key) === 'number' ? `"${name}"` : name}:${encodeValue(value, depth)}`;
+      if (out.offset > start) out.byte(COMMA);
+      const type = lua.type(key);
+      if (type === 'string') writeString(lua, key, out);
+      else if (type === 'number') out.latin1(`"${this.#format(lua.number(key))}"`);
+      else lua.fail(`Cannot serialise ${type}: table key must be a number or string`);
+      out.byte(COLON);
+      this.writeValue(value, depth);
     });
-    return `{${json}}`;
+    out.byte(CLOSE_OBJECT);
   }
-
-  return encodeValue(1, 1);
 }
 
-/** The token names appear in error messages. */
-const SYMBOLS: Record<string, string> = {
-  '{': 'T_OBJ_BEGIN',
-  '}': 'T_OBJ_END',
-  '[': 'T_ARR_BEGIN',
-  ']': 'T_ARR_END',
-  ':': 'T_COLON',
-  ',': 'T_COMMA',
-  '': 'T_END',
-  '\0': 'T_END',
-};
+/** The tokens of one byte, by that byte. Their names appear in error messages. */
+const SYMBOLS = new Array<string>(256).fill('');
+SYMBOLS[OPEN_OBJECT] = 'T_OBJ_BEGIN';
+SYMBOLS[CLOSE_OBJECT] = 'T_OBJ_END';
+SYMBOLS[OPEN_ARRAY] = 'T_ARR_BEGIN';
+SYMBOLS[CLOSE_ARRAY] = 'T_ARR_END';
+SYMBOLS[COLON] = 'T_COLON';
+SYMBOLS[COMMA] = 'T_COMMA';
+SYMBOLS[0] = 'T_END';
+const SPACE = 0x20;
 const WHITESPACE = /[ \t\r\n]*/y;
 const LITERAL = /true|false|null/y;
+/** The most common numbers, which both of the following patterns would match alike. */
+const SHORT_INTEGER = /(?:0|[1-9]\d{0,14})(?![\w.])/y;
 const STRICT_NUMBER = /-?(?!0[\dx])\d+\.?\d*(?:e[+-]?\d+)?/iy;
 const LENIENT_NUMBER = /[+-]?(?:0x[\da-f]+|\d+\.?\d*(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy;
 const UNESCAPED = /[^"\\\0]*/y;
@@ -132,6 +184,7 @@ class Decoder {
   /** A token name, or the description of a lexical error. */
   #token = '';
   #tokenOffset = 0;
+  /** The token's value. Null for a string without escapes, which is pushed straight from the input. */
   #scalar: string | number | boolean | null = null;
 
   constructor(lua: LuaStack, settings: JsonSettings, json: string) {
@@ -147,30 +200,48 @@ class Decoder {
   }
 
   #pushValue(depth: number): void {
-    if (this.#scalar !== null) this.#lua.push(this.#scalar);
+    if (this.#token === 'T_STRING' || this.#scalar !== null) this.#pushScalar();
     else if (this.#token === 'T_NULL') this.#lua.pushNullPointer();
-    else if (this.#token === 'T_OBJ_BEGIN') this.#pushTable('object', 'T_OBJ_END', depth);
-    else if (this.#token === 'T_ARR_BEGIN') this.#pushTable('array', 'T_ARR_END', depth);
+    else if (this.#token === 'T_OBJ_BEGIN') this.#pushObject(depth);
+    else if (this.#token === 'T_ARR_BEGIN') this.#pushArray(depth);
     else this.#fail('value');
     this.#advance();
   }
 
-  #pushTable(kind: 'object' | 'array', endToken: string, depth: number): void {
-    const lua = this.#lua;
-    if (depth > this.#settings.maxDecodeDepth)
-      lua.fail(`Found too many nested data structures (${depth}) at character ${this.#offset}`);
-    lua.pushTable();
-    this.#advance();
-    for (let i = 1; this.#token !== endToken; i++) {
-      if (i > 1) this.#expect('T_COMMA', `comma or ${kind} end`);
-      lua.push(kind === 'array' ? i : this.#scalar);
-      if (kind === 'object') {
-        this.#expect('T_STRING', 'object key string');
-        this.#expect('T_COLON', 'colon');
-      }
+  #pushScalar(): void {
+    const start = this.#tokenOffset + 1;
+    if (this.#scalar !== null) this.#lua.push(this.#scalar);
+    else this.#lua.pushSubstring(1, start, this.#offset - 1 - start);
+  }
+
+  #pushArray(depth: number): void {
+    this.#openTable(depth);
+    for (let i = 1; this.#token !== 'T_ARR_END'; i++) {
+      if (i > 1) this.#expect('T_COMMA', 'comma or array end');
       this.#pushValue(depth + 1);
-      lua.setPair(-3);
+      this.#lua.setItem(-2, i);
     }
+  }
+
+  #pushObject(depth: number): void {
+    this.#openTable(depth);
+    for (let i = 1; this.#token !== 'T_OBJ_END'; i++) {
+      if (i > 1) this.#expect('T_COMMA', 'comma or object end');
+      if (this.#token === 'T_STRING') this.#pushScalar();
+      this.#expect('T_STRING', 'object key string');
+      this.#expect('T_COLON', 'colon');
+      this.#pushValue(depth + 1);
+      this.#lua.setPair(-3);
+    }
+  }
+
+  #openTable(depth: number): void {
+    if (depth > this.#settings.maxDecodeDepth)
+      this.#lua.fail(
+        `Found too many nested data structures (${depth}) at character ${this.#offset}`,
+      );
+    this.#lua.pushTable();
+    this.#advance();
   }
 
   #expect(token: string, description: string): void {
@@ -185,25 +256,37 @@ class Decoder {
   }
 
   #advance(): void {
-    this.#lua.charge(VALUE_STEPS);
-    this.#match(WHITESPACE);
+    this.#lua.charge(TOKEN_STEPS);
+    if (this.#byte <= SPACE) this.#skip(WHITESPACE);
     this.#tokenOffset = this.#offset;
     this.#scalar = null;
-    const character = this.#json.charAt(this.#offset);
-    const symbol = SYMBOLS[character];
-    if (symbol !== undefined || character === '"') {
+    const byte = this.#byte;
+    const symbol = SYMBOLS[byte] as string;
+    if (symbol !== '' || byte === QUOTE) {
       this.#offset++;
-      this.#token = symbol ?? this.#scanString();
-    } else this.#token = this.#scanLiteral(character);
+      this.#token = symbol || this.#scanString();
+    } else this.#token = this.#scanLiteral(this.#json.charAt(this.#offset));
+  }
+
+  /** The next byte, or 0 at the end. */
+  get #byte(): number {
+    return this.#offset < this.#json.length ? this.#json.charCodeAt(this.#offset) : 0;
   }
 
   #scanLiteral(first: string): string {
+    this.#lua.charge(TOKEN_STEPS);
+    const integer = this.#match(SHORT_INTEGER);
+    if (integer !== '') {
+      this.#scalar = Number(integer);
+      return 'T_NUMBER';
+    }
     const literal = this.#match(LITERAL);
     if (literal === 'null') return 'T_NULL';
     if (literal !== '') {
       this.#scalar = literal === 'true';
       return 'T_BOOLEAN';
     }
+    this.#lua.charge(FLOAT_STEPS);
     const number = this.#match(
       this.#settings.decodesInvalidNumbers ? LENIENT_NUMBER : STRICT_NUMBER,
     );
@@ -214,11 +297,28 @@ class Decoder {
   }
 
   #scanString(): string {
-    let text = this.#match(UNESCAPED);
+    const json = this.#json;
+    const start = this.#offset;
+    let end = start;
+    for (; end < json.length; end++) {
+      const byte = json.charCodeAt(end);
+      if (byte === QUOTE) {
+        this.#offset = end + 1;
+        return 'T_STRING';
+      }
+      if (byte === BACKSLASH || byte === 0) break;
+    }
+    this.#offset = end;
+    return this.#scanEscapedString(json.slice(start, end));
+  }
+
+  /** @param prefix - The part of the string before the first escape. */
+  #scanEscapedString(prefix: string): string {
+    let text = prefix;
     while (this.#json[this.#offset] !== '"') {
       const isUnicode = this.#json[this.#offset + 1] === 'u';
       const escaped = this.#match(isUnicode ? UNICODE_ESCAPES : SIMPLE_ESCAPES);
-      this.#lua.charge(VALUE_STEPS + escaped.length);
+      this.#lua.charge(ESCAPED_RUN_STEPS + escaped.length);
       if (escaped === '') {
         this.#tokenOffset = this.#offset;
         if (this.#json[this.#offset] !== '\\') return 'unexpected end of string';
@@ -236,9 +336,13 @@ class Decoder {
   /** Consumes a match of a sticky pattern. Returns an empty string if there is none. */
   #match(pattern: RegExp): string {
     const start = this.#offset;
-    pattern.lastIndex = start;
-    if (pattern.test(this.#json)) this.#offset = pattern.lastIndex;
+    this.#skip(pattern);
     return this.#json.slice(start, this.#offset);
+  }
+
+  #skip(pattern: RegExp): void {
+    pattern.lastIndex = this.#offset;
+    if (pattern.test(this.#json)) this.#offset = pattern.lastIndex;
   }
 }
 
@@ -278,7 +382,7 @@ export function cjsonLibrary(settings: () => JsonSettings): Library {
   return {
     encode(lua) {
       if (lua.top !== 1) lua.failArgument(1, 'expected 1 argument');
-      return lua.push(encodeDocument(lua, settings()));
+      return lua.pushWritten((out) => new Encoder(lua, settings(), out).writeValue(1, 1));
     },
     decode(lua) {
       if (lua.top !== 1) lua.failArgument(1, 'expected 1 argument');

@@ -4,8 +4,10 @@
  *
  * @see https://github.com/msgpack/msgpack/blob/master/spec.md
  */
+import type { ByteWriter } from '../../../common/byte-codec.js';
+import type { ByteSpan } from '../../../storage/tree/element-view.js';
 import type { Library, LuaStack } from '../stack.js';
-import { decodeNumber, encodeNumber, type NumberFormat, VALUE_STEPS } from './binary.js';
+import { decodeNumber, type NumberFormat, VALUE_STEPS, writeNumber } from './binary.js';
 
 const TAG = {
   fixMap: 0x80,
@@ -27,58 +29,64 @@ const TAG = {
 const MAX_PACK_DEPTH = 16;
 const MAX_UNPACK_DEPTH = 1000;
 
-const byte = (value: number): string => String.fromCharCode(value & 0xff);
-
 /** Consecutive tags, starting at `firstTag`, double the size of the integer that follows. */
-function packInteger(value: number, firstTag: number, firstSize: number): string {
+function packInteger(out: ByteWriter, value: number, firstTag: number, firstSize: number): void {
   const magnitude = value < 0 ? -2 * value - 1 : value;
   let step = 0;
   while (firstSize << step < 8 && magnitude >= 256 ** (firstSize << step)) step++;
-  return byte(firstTag + step) + encodeNumber(value, { kind: 'signed', size: firstSize << step });
+  out.byte(firstTag + step);
+  writeNumber(out, value, { kind: 'signed', size: firstSize << step });
 }
 
-function packNumber(value: number): string {
-  if (Number.isInteger(value) && value >= -(2 ** 63) && value < 2 ** 63) {
-    return value >= -32 && value < 128
-      ? byte(value)
-      : packInteger(value, value < 0 ? TAG.int8 : TAG.uint8, 1);
-  }
-  const step = Math.fround(value) === value ? 0 : 1;
-  return byte(TAG.float32 + step) + encodeNumber(value, { kind: 'float', size: 4 << step });
+function packNumber(out: ByteWriter, value: number): void {
+  if (!Number.isInteger(value) || value < -(2 ** 63) || value >= 2 ** 63) {
+    const step = Math.fround(value) === value ? 0 : 1;
+    out.byte(TAG.float32 + step);
+    writeNumber(out, value, { kind: 'float', size: 4 << step });
+  } else if (value >= -32 && value < 128) out.byte(value & 0xff);
+  else packInteger(out, value, value < 0 ? TAG.int8 : TAG.uint8, 1);
 }
 
-function packTable(lua: LuaStack, table: number, depth: number): string {
-  const { size, maxIndex } = lua.tableShape(table);
-  const isArray = size === maxIndex;
-  const [fixTag, wideTag] = isArray ? [TAG.fixArray, TAG.array16] : [TAG.fixMap, TAG.map16];
-  let packed = size < 16 ? byte(fixTag + size) : packInteger(size, wideTag, 2);
-  if (isArray) {
-    for (let i = 1; i <= size; i++) {
+function packString(out: ByteWriter, { bytes, start, end, length }: ByteSpan): void {
+  if (length < 32) out.byte(TAG.fixString + length);
+  else packInteger(out, length, TAG.string8, 1);
+  out.raw(bytes, start, end);
+}
+
+function packSize(out: ByteWriter, size: number, fixTag: number, wideTag: number): void {
+  if (size < 16) out.byte(fixTag + size);
+  else packInteger(out, size, wideTag, 2);
+}
+
+function packTable(lua: LuaStack, out: ByteWriter, table: number, depth: number): void {
+  const shape = lua.arrayShape(table);
+  if (shape !== null && shape.size === shape.maxIndex) {
+    packSize(out, shape.size, TAG.fixArray, TAG.array16);
+    const item = lua.top + 1;
+    for (let i = 1; i <= shape.size; i++) {
       lua.getItem(table, i);
-      packed += pack(lua, lua.top, depth);
+      pack(lua, out, item, depth);
       lua.pop();
     }
-  } else {
-    lua.forEachPair(table, (key, value) => {
-      packed += pack(lua, key, depth) + pack(lua, value, depth);
-    });
+    return;
   }
-  return packed;
+  let size = 0;
+  lua.forEachPair(table, () => size++);
+  packSize(out, size, TAG.fixMap, TAG.map16);
+  lua.forEachPair(table, (key, value) => {
+    pack(lua, out, key, depth);
+    pack(lua, out, value, depth);
+  });
 }
 
-function pack(lua: LuaStack, index: number, depth: number): string {
+function pack(lua: LuaStack, out: ByteWriter, index: number, depth: number): void {
   lua.chargeValue(VALUE_STEPS);
   const type = lua.type(index);
-  if (type === 'number') return packNumber(lua.number(index));
-  if (type === 'boolean') return byte(lua.boolean(index) ? TAG.true : TAG.false);
-  if (type === 'table' && depth < MAX_PACK_DEPTH) return packTable(lua, index, depth + 1);
-  if (type !== 'string') return byte(TAG.nil);
-  const text = lua.text(index);
-  return (
-    (text.length < 32
-      ? byte(TAG.fixString + text.length)
-      : packInteger(text.length, TAG.string8, 1)) + text
-  );
+  if (type === 'string') packString(out, lua.span(index));
+  else if (type === 'number') packNumber(out, lua.number(index));
+  else if (type === 'boolean') out.byte(lua.boolean(index) ? TAG.true : TAG.false);
+  else if (type === 'table' && depth < MAX_PACK_DEPTH) packTable(lua, out, index, depth + 1);
+  else out.byte(TAG.nil);
 }
 
 /** With a limit or an offset, the first result is the next offset, or -1 at the end. */
@@ -153,9 +161,9 @@ function unpack(lua: LuaStack, limit: number, start: number): number {
 export const CMSGPACK: Library = {
   pack(lua) {
     if (lua.top === 0) lua.failArgument(0, 'MessagePack pack needs input.');
-    let packed = '';
-    for (let i = 1; i <= lua.top; i++) packed += pack(lua, i, 0);
-    return lua.push(packed);
+    return lua.pushWritten((out) => {
+      for (let i = 1; i <= lua.top; i++) pack(lua, out, i, 0);
+    });
   },
   unpack: (lua) => unpack(lua, 0, 0),
   unpack_one: (lua) => unpack(lua, 1, lua.integer(2, 0)),

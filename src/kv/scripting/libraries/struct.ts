@@ -1,7 +1,8 @@
 /** The `struct` library (R. Ierusalimschy), with the type sizes of a 64-bit little-endian machine. */
+import type { ByteWriter } from '../../../common/byte-codec.js';
 import { BYTES_PER_STEP } from '../../handler/budget.js';
 import type { Library, LuaStack } from '../stack.js';
-import { decodeNumber, encodeNumber, type NumberFormat, VALUE_STEPS } from './binary.js';
+import { decodeNumber, type NumberFormat, writeNumber } from './binary.js';
 
 interface Field {
   readonly code: string;
@@ -29,6 +30,7 @@ const SIZES: Record<string, number> = {
   '!': 8,
 };
 const MAX_INTEGER_BYTES = 32;
+const FIELD_STEPS = 100;
 
 function optionSize(lua: LuaStack, code: string, digits: string): number {
   const size = digits === '' ? SIZES[code] : Number(digits);
@@ -45,7 +47,7 @@ function* parseFormat(lua: LuaStack): Iterable<Field> {
   let littleEndian = true;
   let maxAlignment = 1;
   for (const [option] of lua.text(1).matchAll(/[iIc!]\d*|[^ ]/g)) {
-    lua.charge(2 * VALUE_STEPS);
+    lua.charge(FIELD_STEPS);
     const code = option.charAt(0);
     if (code === '<' || code === '>') {
       littleEndian = code === '<';
@@ -66,13 +68,15 @@ function numberFormat({ code, size }: Field): NumberFormat {
   return { kind: code === code.toLowerCase() ? 'signed' : 'unsigned', size };
 }
 
-function packField(lua: LuaStack, field: Field, index: number): string {
-  if (field.code === 's') return `${lua.text(index)}\0`;
-  if (field.code !== 'c')
-    return encodeNumber(lua.number(index), numberFormat(field), field.littleEndian);
-  const text = lua.text(index);
-  if (text.length < field.size) lua.failArgument(index + 1, 'string too short');
-  return field.size === 0 ? text : text.slice(0, field.size);
+function packField(lua: LuaStack, out: ByteWriter, field: Field, index: number): void {
+  if (field.code !== 's' && field.code !== 'c') {
+    writeNumber(out, lua.number(index), numberFormat(field), field.littleEndian);
+    return;
+  }
+  const { bytes, start, length } = lua.span(index);
+  if (length < field.size) lua.failArgument(index + 1, 'string too short');
+  out.raw(bytes, start, start + (field.size || length));
+  if (field.code === 's') out.byte(0);
 }
 
 /** Pushes the field's value, if it has one, and returns its size. */
@@ -98,15 +102,15 @@ function unpackField(lua: LuaStack, field: Field, data: Buffer): number {
 }
 
 export const STRUCT: Library = {
-  pack(lua) {
-    let packed = '';
-    let index = 2;
-    for (const field of parseFormat(lua)) {
-      packed += '\0'.repeat(padding(packed.length, field));
-      packed += field.code === 'x' ? '\0' : packField(lua, field, index++);
-    }
-    return lua.push(packed);
-  },
+  pack: (lua) =>
+    lua.pushWritten((out) => {
+      let index = 2;
+      for (const field of parseFormat(lua)) {
+        for (let left = padding(out.offset, field); left > 0; left--) out.byte(0);
+        if (field.code === 'x') out.byte(0);
+        else packField(lua, out, field, index++);
+      }
+    }),
   unpack(lua) {
     const data = lua.view(2);
     let offset = lua.integer(3, 1) - 1;
