@@ -18,8 +18,8 @@ import { notifyStored } from './notify.js';
 
 const CHECKSUM_BYTES = 8;
 const FOOTER_BYTES = 2 + CHECKSUM_BYTES;
-const CHECKSUMMED_BYTES_PER_STEP = 2;
-const ENCODED_ELEMENT_STEPS = 100;
+const CHECKSUMMED_BYTES_PER_STEP = 6;
+const ENCODED_ELEMENT_STEPS = 30;
 
 const BAD_PAYLOAD = new CommandError(
   'ERR DUMP payload version or checksum are wrong',
@@ -28,6 +28,8 @@ const BAD_PAYLOAD = new CommandError(
 
 function serialize(txn: Txn, key: Key): Buffer {
   txn.charge(key.elementCount * ENCODED_ELEMENT_STEPS);
+  // The encoder's chunks are a copy of the elements.
+  txn.checkSize(0, key.elementBytes);
   const type = valueType(key.type);
   const encoded = encodeValue({ type: type.name, items: type.dump(txn, key) } as RdbValue);
   return toPayload(txn, [Buffer.of(encoded.rdbType), ...encoded.chunks], encoded.version);

@@ -33,8 +33,8 @@ const ZIPLIST_INTEGER_BYTES: Readonly<Record<number, number>> = {
 /** As a length, announces four more bytes. As a count, means that it is unknown. */
 const ZIPMAP_LARGE = 0xfe;
 
-/** Two bytes can hold an element, which becomes a buffer. */
-const STEPS_PER_BYTE = 8;
+/** An element becomes a buffer, although two bytes can hold it. */
+const ELEMENT_STEPS = 25;
 
 /** Encodes the length that trails each element to allow backward traversal. */
 function encodeBacklen(bytes: number): number[] {
@@ -84,12 +84,14 @@ function* readPack(
   readElement: (pack: RdbReader) => Buffer,
 ): Generator<Buffer, undefined> {
   const bytes = reader.string();
-  reader.txn?.charge(bytes.length * STEPS_PER_BYTE);
   const pack = new RdbReader(bytes);
   const header = pack.take(headerBytes);
   if (header.readUInt32LE() !== bytes.length) throw BAD_FORMAT;
   let count = 0;
-  for (; pack.peek() !== END; count++) yield readElement(pack);
+  for (; pack.peek() !== END; count++) {
+    reader.txn?.charge(ELEMENT_STEPS);
+    yield readElement(pack);
+  }
   pack.byte();
   if (!pack.ended || ![count, UNKNOWN_COUNT].includes(header.readUInt16LE(headerBytes - 2)))
     throw BAD_FORMAT;
@@ -111,11 +113,11 @@ function zipmapLength(map: RdbReader): number {
 /** Yields alternating fields and values. A value that has shrunk is followed by unused bytes. */
 export function* readZipmap(reader: RdbReader): Generator<Buffer, undefined> {
   const bytes = reader.string();
-  reader.txn?.charge(bytes.length * STEPS_PER_BYTE);
   const map = new RdbReader(bytes);
   const declaredCount = map.byte();
   let count = 0;
   for (; map.peek() !== END; count++) {
+    reader.txn?.charge(2 * ELEMENT_STEPS);
     yield map.take(zipmapLength(map));
     const length = zipmapLength(map);
     const unusedBytes = map.byte();
@@ -135,11 +137,11 @@ export function* readIntset(reader: RdbReader): Iterable<Buffer> {
   if (!set.ended) throw BAD_FORMAT;
 }
 
-type Item = Uint8Array | number | bigint;
+export type ListpackItem = Uint8Array | number | bigint;
 
 const out = new ByteWriter();
 
-function writeElement(item: Item): void {
+function writeElement(item: ListpackItem): void {
   if (typeof item === 'object') {
     if (item.length < 64) out.byte(0x80 | item.length);
     else {
@@ -147,8 +149,7 @@ function writeElement(item: Item): void {
       const at = out.advance(4);
       out.buffer.writeUInt32LE(item.length, at);
     }
-    const at = out.advance(item.length);
-    out.buffer.set(item, at);
+    out.raw(item);
   } else if (item >= 0 && item < 0x80) out.byte(Number(item));
   else {
     out.byte(INT_64);
@@ -158,7 +159,7 @@ function writeElement(item: Item): void {
 }
 
 /** Encodes strings and signed 64-bit integers, not always in their shortest form. */
-export function encodeListpack(items: readonly Item[]): Buffer {
+export function encodeListpack(items: readonly ListpackItem[]): Buffer {
   out.reset();
   out.advance(HEADER_BYTES);
   for (const item of items) {

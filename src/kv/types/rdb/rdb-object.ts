@@ -2,6 +2,7 @@
  * Values in Redis's RDB format, for DUMP, RESTORE and RDB files. Both directions work item by item,
  * so a value need not fit in memory.
  */
+import type { ByteWriter } from '../../../common/byte-codec.js';
 import { parseInteger } from '../../../common/decimal.js';
 import { parseDouble } from '../../encodings/strtod.js';
 import { BAD_FORMAT, CommandError } from '../../handler/errors.js';
@@ -10,11 +11,14 @@ import { decodeDocument, encodeDocument } from './rdb-json.js';
 import { MODULE, ModuleReader } from './rdb-module.js';
 import { decodeStream, encodeStream, type RdbStreamItem } from './rdb-stream.js';
 import {
+  encodeItems,
   encodeLength,
   encodeString,
   encodeTime,
   type RdbReader,
   wellFormed,
+  writeLength,
+  writeString,
 } from './rdb-strings.js';
 
 /** The RDB version that each server writes. It also reads the lower ones, but Valkey none above 11. */
@@ -236,13 +240,13 @@ export interface EncodedValue {
 
 function* encodeSequence<Item>(
   items: Iterable<Item>,
-  encodeItem: (item: Item) => readonly Uint8Array[],
+  write: (out: ByteWriter, item: Item) => void,
   header: readonly Uint8Array[] = [],
 ): Iterable<Uint8Array> {
   let count = 0;
   for (const _ of items) count++;
   yield* [...header, encodeLength(count)];
-  for (const item of items) yield* encodeItem(item);
+  yield* encodeItems(items, write);
 }
 
 function* encodePieces(pieces: Iterable<Uint8Array>): Iterable<Uint8Array> {
@@ -254,16 +258,16 @@ function* encodePieces(pieces: Iterable<Uint8Array>): Iterable<Uint8Array> {
   yield* pieces;
 }
 
-function encodeScored({ member, score }: RdbItems['zset']): Uint8Array[] {
-  const bytes = Buffer.allocUnsafe(8);
-  bytes.writeDoubleLE(score);
-  return [...encodeString(member), bytes];
+function writeScored(out: ByteWriter, { member, score }: RdbItems['zset']): void {
+  writeString(out, member);
+  const at = out.advance(8);
+  out.buffer.writeDoubleLE(score, at);
 }
 
-const encodePair = ({ field, value }: RdbField): Uint8Array[] => [
-  ...encodeString(field),
-  ...encodeString(value),
-];
+function writePair(out: ByteWriter, { field, value }: RdbField): void {
+  writeString(out, field);
+  writeString(out, value);
+}
 
 const plain = (rdbType: number, chunks: Iterable<Uint8Array>): EncodedValue => ({
   rdbType,
@@ -274,18 +278,21 @@ const plain = (rdbType: number, chunks: Iterable<Uint8Array>): EncodedValue => (
 function encodeHash(fields: Iterable<RdbField>, target: number): EncodedValue {
   let earliest = Infinity;
   for (const { expiresAt } of fields) earliest = Math.min(earliest, expiresAt ?? Infinity);
-  if (earliest === Infinity) return plain(HASH, encodeSequence(fields, encodePair));
+  if (earliest === Infinity) return plain(HASH, encodeSequence(fields, writePair));
   if (isValkeyVersion(target)) {
-    const encode = (item: RdbField) => [...encodePair(item), encodeTime(item.expiresAt)];
-    return { rdbType: VALKEY_HASH_2, version: target, chunks: encodeSequence(fields, encode) };
+    const chunks = encodeSequence(fields, (out, item) => {
+      writePair(out, item);
+      out.raw(encodeTime(item.expiresAt));
+    });
+    return { rdbType: VALKEY_HASH_2, version: target, chunks };
   }
   const version = RDB_VERSIONS['redis-7.4'];
   if (target < version) throw new CommandError('field expiry needs Redis 7.4 or Valkey 9', 'USAGE');
-  const encode = (item: RdbField) => [
-    encodeLength(item.expiresAt === null ? 0 : item.expiresAt - earliest + 1),
-    ...encodePair(item),
-  ];
-  const chunks = encodeSequence(fields, encode, [encodeTime(earliest)]);
+  const write = (out: ByteWriter, item: RdbField): void => {
+    writeLength(out, item.expiresAt === null ? 0 : item.expiresAt - earliest + 1);
+    writePair(out, item);
+  };
+  const chunks = encodeSequence(fields, write, [encodeTime(earliest)]);
   return { rdbType: HASH_METADATA, version, chunks };
 }
 
@@ -319,9 +326,9 @@ export function encodeValue(
       return plain(STRING, encodePieces(items));
     case 'list':
     case 'set':
-      return plain(type === 'list' ? LIST : SET, encodeSequence(items, encodeString));
+      return plain(type === 'list' ? LIST : SET, encodeSequence(items, writeString));
     case 'zset':
-      return plain(ZSET_2, encodeSequence(items, encodeScored));
+      return plain(ZSET_2, encodeSequence(items, writeScored));
     case 'hash':
       return encodeHash(items, target);
     case 'ReJSON-RL':

@@ -22,7 +22,7 @@ import {
   type StreamId,
   streamId,
 } from '../stream-id.js';
-import { encodeListpack, readListpack } from './listpack.js';
+import { encodeListpack, type ListpackItem, readListpack } from './listpack.js';
 import {
   encodeLength,
   encodeString,
@@ -112,22 +112,25 @@ function* toNodes(items: Iterable<RdbStreamItem>): Iterable<StreamEntry[]> {
 function* encodeNode(entries: readonly StreamEntry[]): Iterable<Uint8Array> {
   const master = must(entries[0], 'first entry');
   const names = master.fields.filter((_, i) => i % 2 === 0);
-  const items = entries.flatMap(({ id, fields }) => {
+  const [masterTime, masterSequence] = [idTime(master.id), idSequence(master.id)];
+  const items: ListpackItem[] = [entries.length, 0, names.length, ...names, 0];
+  for (const { id, fields } of entries) {
+    const start = items.length;
     const hasSameFields =
       fields.length === master.fields.length &&
       names.every((name, i) => Buffer.compare(name, fields[2 * i] as Uint8Array) === 0);
-    const body = hasSameFields
-      ? fields.filter((_, i) => i % 2 === 1)
-      : [fields.length / 2, ...fields];
-    const head = [
+    items.push(
       hasSameFields ? SAME_FIELDS_FLAG : 0,
-      BigInt.asIntN(64, idTime(id) - idTime(master.id)),
-      BigInt.asIntN(64, idSequence(id) - idSequence(master.id)),
-    ];
-    return [...head, ...body, head.length + body.length];
-  });
+      BigInt.asIntN(64, idTime(id) - masterTime),
+      BigInt.asIntN(64, idSequence(id) - masterSequence),
+    );
+    if (!hasSameFields) items.push(fields.length / 2);
+    for (let i = 0; i < fields.length; i++)
+      if (!hasSameFields || i % 2 === 1) items.push(fields[i] as Uint8Array);
+    items.push(items.length - start);
+  }
   yield* encodeString(encodeId(master.id));
-  yield* encodeString(encodeListpack([entries.length, 0, names.length, ...names, 0, ...items]));
+  yield* encodeString(encodeListpack(items));
 }
 
 class GroupEncoder {

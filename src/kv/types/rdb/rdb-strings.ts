@@ -2,7 +2,8 @@
  * RDB length and string encodings. The encoder never compresses. The decoder treats its input as
  * untrusted: it checks lengths before allocating.
  */
-import { EMPTY_BYTES } from '../../../common/bytes.js';
+import { ByteWriter } from '../../../common/byte-codec.js';
+import { copyRange, EMPTY_BYTES } from '../../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../../common/decimal.js';
 import { BAD_FORMAT } from '../../handler/errors.js';
 import type { Txn } from '../../handler/txn.js';
@@ -27,36 +28,80 @@ const MAX_LZF_DISTANCE = 8192;
 const MAX_STRING_BYTES = 2 ** 30;
 const PIECE_BYTES = 1024 * 1024;
 const READ_AHEAD_BYTES = 64 * 1024;
-const SHORT_LENGTHS = Array.from({ length: 64 }, (_, length) => Buffer.of(length));
+/** `encodeItems` yields a chunk once it has this size. */
+const CHUNK_BYTES = 32 * 1024;
+
+export function writeLength(out: ByteWriter, value: number | bigint): void {
+  const length = Number(value);
+  if (length < 64) out.byte(length);
+  else if (length < 16_384) {
+    out.byte(0x40 | (length >> 8));
+    out.byte(length & 0xff);
+  } else if (length < 2 ** 32) {
+    out.byte(LENGTH_32_BIT);
+    const at = out.advance(4);
+    out.buffer.writeUInt32BE(length, at);
+  } else {
+    out.byte(LENGTH_64_BIT);
+    out.int64(BigInt.asIntN(64, BigInt(value)));
+  }
+}
+
+/**
+ * Writes what precedes a string's bytes, and returns whether they must follow. The decimal text of a
+ * 32-bit integer is written as that integer instead.
+ */
+function writeStringHeader(out: ByteWriter, value: Uint8Array): boolean {
+  const number = value.length > MAX_INTEGER_TEXT ? NaN : Number(parseInteger(value) ?? NaN);
+  if (number !== (number | 0)) {
+    writeLength(out, value.length);
+    return true;
+  }
+  const size = number >= -128 && number <= 127 ? 1 : number >= -32_768 && number <= 32_767 ? 2 : 4;
+  out.byte((ENCODED << 6) | (size === 1 ? INT8 : size === 2 ? INT16 : INT32));
+  for (let i = 0; i < size; i++) out.byte(number >> (8 * i));
+  return false;
+}
+
+export function writeString(out: ByteWriter, value: Uint8Array): void {
+  if (writeStringHeader(out, value)) out.raw(value);
+}
+
+const header = new ByteWriter(Buffer.alloc(9));
+const headerBytes = (): Buffer => copyRange(header.buffer, 0, header.offset);
 
 export function encodeLength(value: number | bigint): Buffer {
-  const length = Number(value);
-  if (length < 64) return SHORT_LENGTHS[length] as Buffer;
-  if (length < 16_384) return Buffer.of(0x40 | (length >> 8), length & 0xff);
-  const isWide = length >= 2 ** 32;
-  const bytes = Buffer.alloc(isWide ? 9 : 5);
-  bytes[0] = isWide ? LENGTH_64_BIT : LENGTH_32_BIT;
-  if (isWide) bytes.writeBigUInt64BE(BigInt(value), 1);
-  else bytes.writeUInt32BE(length, 1);
-  return bytes;
+  header.reset();
+  writeLength(header, value);
+  return headerBytes();
 }
 
-/** Returns null unless the value is the decimal text of a 32-bit integer. */
-function encodeInteger(value: Uint8Array): Buffer | null {
-  const number = value.length > MAX_INTEGER_TEXT ? null : parseInteger(value);
-  if (number === null || number !== BigInt.asIntN(32, number)) return null;
-  const small = Number(number);
-  const bytes = Buffer.allocUnsafe(5);
-  bytes.writeInt32LE(small, 1);
-  const size = small >= -128 && small <= 127 ? 1 : small >= -32_768 && small <= 32_767 ? 2 : 4;
-  bytes[0] = (ENCODED << 6) | (size === 1 ? INT8 : size === 2 ? INT16 : INT32);
-  return bytes.subarray(0, 1 + size);
-}
-
-/** Returns the encoded string as chunks to concatenate. */
+/** Returns the encoded string as chunks to concatenate. Unlike `writeString`, it does not copy the value. */
 export function encodeString(value: Uint8Array): readonly Uint8Array[] {
-  const integer = encodeInteger(value);
-  return integer === null ? [encodeLength(value.length), value] : [integer];
+  header.reset();
+  return writeStringHeader(header, value) ? [headerBytes(), value] : [headerBytes()];
+}
+
+/** Is empty at every `yield`, so that several encodings can be in progress. */
+const chunk = new ByteWriter();
+
+/** Encodes many items into few chunks, since a buffer for each would cost more than its bytes. */
+export function* encodeItems<Item>(
+  items: Iterable<Item>,
+  write: (out: ByteWriter, item: Item) => void,
+): Iterable<Uint8Array> {
+  const take = (): Buffer => {
+    const bytes = chunk.finish();
+    chunk.reset();
+    return bytes;
+  };
+  // An earlier encoding may have ended with an exception.
+  chunk.reset();
+  for (const item of items) {
+    write(chunk, item);
+    if (chunk.offset >= CHUNK_BYTES) yield take();
+  }
+  if (chunk.offset > 0) yield take();
 }
 
 /** Encodes Unix milliseconds, or null as -1. */
