@@ -19,7 +19,7 @@ const SLOW = [
   'test/cli/code-cache.test.ts',
   'test/client/exit.test.ts',
   'test/cluster/router/script-router.test.ts',
-  'test/kv/commands/{collections,dump,hyperloglog}.test.ts',
+  'test/kv/commands/{batches,collections,dump,hyperloglog}.test.ts',
   'test/kv/evaluation/{evaluator,restore-operations}.test.ts',
   'test/launcher/{lock,supervised-node}.test.ts',
   'test/node/membership/joiner.test.ts',

@@ -364,7 +364,7 @@ export const GEO_COMMANDS: readonly CommandSpec[] = [
       const entries: ScoredMember[] = [];
       for (; i < args.length; i += 3)
         entries.push({ score: toScore(pointArgs(args, i)), member: arg(args, i + 2) });
-      return addEntries(txn, openSortedSet(txn, args), entries, options);
+      return addEntries(openSortedSet(txn, args), entries, options);
     },
   },
   {

@@ -16,7 +16,6 @@ import {
   decodeField,
   type Field,
   type FieldParts,
-  type FieldWrite,
   Hash,
   inInsertionOrder,
   type NamedField,
@@ -50,10 +49,12 @@ const fieldPair = ({ name, value }: NamedField): Uint8Array[] => [name, value];
 function setFields(txn: Txn, args: Args, name: string): number {
   if (args.length % 2 === 0) throw wrongArity(name);
   const hash = openHash(txn, args);
-  const fields: FieldWrite[] = [];
-  for (let i = 1; i < args.length; i += 2)
-    fields.push({ field: arg(args, i), value: arg(args, i + 1), expiresAt: null });
-  const added = hash.setAll(fields);
+  const fields = args.filter((_, i) => i % 2 === 1);
+  let added = 0;
+  hash.update(fields, (old, index) => {
+    if (old === null) added++;
+    return { value: arg(args, 2 * index + 2), expiresAt: null };
+  });
   hash.key.notify('hset');
   return added;
 }
@@ -61,7 +62,11 @@ function setFields(txn: Txn, args: Args, name: string): number {
 /** Returns the value of each deleted field, or null if it was missing or had expired. */
 function deleteFields(hash: Hash, fields: Args): (Uint8Array | null)[] {
   const { length } = hash;
-  const values = hash.deleteAll(fields).map((field) => field?.value ?? null);
+  const values = new Array<Uint8Array | null>(fields.length).fill(null);
+  hash.update(fields, (field, index) => {
+    values[index] = field?.value ?? null;
+    return null;
+  });
   if (hash.length < length)
     hash.key.notify(values.some((value) => value !== null) ? 'hdel' : 'hexpired');
   return values;
@@ -182,16 +187,26 @@ function parseOptions(txn: Txn, args: Args, name: string, grammar: Grammar): Fie
   return options;
 }
 
-/** Returns one status per field: the result of `visit`, or `NOT_FOUND`. */
-const mapFields = (
+/**
+ * Changes the expiry of fields, and returns one status per field.
+ *
+ * @param statusOf - Gets an existing field. A positive status gives it the new expiry.
+ */
+function setExpiries(
   hash: Hash,
   names: Args,
-  visit: (field: Field, name: Uint8Array) => number,
-): number[] =>
-  names.map((name) => {
-    const field = hash.get(name);
-    return field === null ? NOT_FOUND : visit(field, name);
+  expiresAt: EpochMs | null,
+  statusOf: (field: Field, index: number) => number,
+): number[] {
+  const statuses = new Array<number>(names.length).fill(NOT_FOUND);
+  hash.update(names, (field, index) => {
+    if (field === null) return undefined;
+    const status = statusOf(field, index);
+    statuses[index] = status;
+    return status > 0 ? { value: field.value, expiresAt } : undefined;
   });
+  return statuses;
+}
 
 function notifyExpiry(txn: Txn, { key }: Hash, expiresAt: EpochMs | null): void {
   if (expiresAt === null) key.notify('hpersist');
@@ -212,9 +227,8 @@ const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
     const hash = openHash(txn, args);
     const expiresAt = fieldExpiry(txn, int64Arg(args, 1), unit, name);
     const { condition, fields } = parseOptions(txn, args, name, HEXPIRE);
-    const statuses = mapFields(hash, fields, (field, fieldName) => {
+    const statuses = setExpiries(hash, fields, expiresAt, (field) => {
       if (condition && !allowsExpiry(condition, field.expiresAt, expiresAt)) return 0;
-      hash.set(fieldName, field.value, expiresAt);
       return txn.isExpired(expiresAt) ? DELETED : 1;
     });
     if (statuses.some((status) => status > 0)) notifyExpiry(txn, hash, expiresAt);
@@ -230,10 +244,15 @@ const ttlCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   since: '7.4.0',
   complexity: 'O(log N) per field',
   summary: `Returns each field's ${UNIT_DESCRIPTIONS[unit]}.`,
-  handler: (txn, args) =>
-    mapFields(openHash(txn, args), parseFields(args), ({ expiresAt }) =>
-      expiresAt === null ? NO_EXPIRY : Math.ceil(expiryInUnit(txn, expiresAt, unit)),
-    ),
+  handler(txn, args) {
+    const hash = openHash(txn, args);
+    return parseFields(args).map((name) => {
+      const field = hash.get(name);
+      if (field === null) return NOT_FOUND;
+      const { expiresAt } = field;
+      return expiresAt === null ? NO_EXPIRY : Math.ceil(expiryInUnit(txn, expiresAt, unit));
+    });
+  },
 });
 
 export const HASH_COMMANDS: readonly CommandSpec[] = [
@@ -413,11 +432,9 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     summary: 'Removes the expiry of fields.',
     handler(txn, args) {
       const hash = openHash(txn, args);
-      const statuses = mapFields(hash, parseFields(args), ({ value, expiresAt }, name) => {
-        if (expiresAt === null) return NO_EXPIRY;
-        hash.set(name, value, null);
-        return 1;
-      });
+      const statuses = setExpiries(hash, parseFields(args), null, ({ expiresAt }) =>
+        expiresAt === null ? NO_EXPIRY : 1,
+      );
       if (statuses.includes(1)) hash.key.notify('hpersist');
       return statuses;
     },
@@ -443,17 +460,13 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const hash = openHash(txn, args);
       const { expiry = 'keep', fields } = parseOptions(txn, args, 'hgetex', HGETEX);
-      let hasChanged = false;
-      const values = fields.map((name) => {
-        const field = hash.get(name);
-        if (field === null) return null;
-        if (expiry !== 'keep' && expiry !== field.expiresAt) {
-          hash.set(name, field.value, expiry);
-          hasChanged = true;
-        }
-        return field.value;
+      if (expiry === 'keep') return fields.map((name) => hash.get(name)?.value ?? null);
+      const values = new Array<Uint8Array | null>(fields.length).fill(null);
+      const statuses = setExpiries(hash, fields, expiry, ({ value, expiresAt }, index) => {
+        values[index] = value;
+        return Number(expiry !== expiresAt);
       });
-      if (hasChanged && expiry !== 'keep') notifyExpiry(txn, hash, expiry);
+      if (statuses.includes(1)) notifyExpiry(txn, hash, expiry);
       return values;
     },
   },
@@ -471,10 +484,10 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
       const names = fields.filter((_, i) => i % 2 === 0);
       if (condition === 'FNX' && names.some((name) => hash.get(name) !== null)) return 0;
       if (condition === 'FXX' && names.some((name) => hash.get(name) === null)) return 0;
-      for (const [i, name] of names.entries()) {
-        const expiresAt = expiry === 'keep' ? (hash.get(name)?.expiresAt ?? null) : expiry;
-        hash.set(name, arg(fields, 2 * i + 1), expiresAt);
-      }
+      hash.update(names, (old, index) => ({
+        value: arg(fields, 2 * index + 1),
+        expiresAt: expiry === 'keep' ? (old?.expiresAt ?? null) : expiry,
+      }));
       hash.key.notify('hset');
       if (typeof expiry === 'number' && hash.key.exists) notifyExpiry(txn, hash, expiry);
       return 1;

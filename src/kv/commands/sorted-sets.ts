@@ -124,7 +124,6 @@ function nextScore(old: number | null, given: number, options: ReadonlySet<strin
 
 /** Runs ZADD with the given uppercase options, and returns its reply. */
 export function addEntries(
-  txn: Txn,
   set: SortedSet,
   entries: readonly ScoredMember[],
   options: ReadonlySet<string>,
@@ -132,7 +131,7 @@ export function addEntries(
   let count = 0;
   let hasChanged = false;
   let score: number | null = null;
-  set.putAll(txn, entries, (old, given) => {
+  set.putAll(entries, (old, given) => {
     score = nextScore(old, given, options);
     if (score !== null && score !== old) {
       hasChanged = true;
@@ -148,7 +147,7 @@ const add =
   (...implied: string[]): Handler =>
   (txn, args) => {
     const { options, entries } = parseAddArgs(args, implied);
-    return addEntries(txn, openSortedSet(txn, args), entries, options);
+    return addEntries(openSortedSet(txn, args), entries, options);
   };
 
 const rankCommand = (name: string, first: 'lowest' | 'highest'): CommandSpec => ({
@@ -180,8 +179,8 @@ function popEntries(set: SortedSet, end: 'MIN' | 'MAX', count: number): ScoredMe
   const { size } = set;
   const taken = Math.min(count, size);
   const entries = set.slice(0, taken, end === 'MAX');
-  if (end === 'MIN') set.removeSlice(0, taken);
-  else set.removeSlice(size - taken, size);
+  if (end === 'MIN') set.removeSlice(0, taken, entries);
+  else set.removeSlice(size - taken, size, entries);
   if (entries.length > 0) set.key.notify(end === 'MIN' ? 'zpopmin' : 'zpopmax');
   return entries;
 }
@@ -198,8 +197,8 @@ const popCommand = (name: string, end: 'MIN' | 'MAX'): CommandSpec => ({
   handler(txn, args) {
     if (args.length > 2) throw SYNTAX_ERROR;
     const count = args.length === 1 ? 1 : atLeastArg(args, 1, 0, NEGATIVE_COUNT);
-    const items = popEntries(openSortedSet(txn, args), end, count).flatMap(entryReply);
-    return args.length === 1 ? items : pairsReply(items);
+    const entries = popEntries(openSortedSet(txn, args), end, count);
+    return args.length === 1 ? entries.flatMap(entryReply) : entriesReply(entries, true);
   },
 });
 
@@ -518,7 +517,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     summary: 'Removes members from a sorted set.',
     handler(txn, args) {
       const set = openSortedSet(txn, args);
-      const count = set.removeAll(txn, args.slice(1));
+      const count = set.removeAll(args.slice(1));
       if (count > 0) set.key.notify('zrem');
       return count;
     },

@@ -2,6 +2,7 @@
 
 import { NEWER_COMMANDS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { bulk, mapReply, NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
+import { must } from '../../common/assert.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { formatInteger, INT64_MAX, parseInteger } from '../../common/decimal.js';
 import { mapToReplies } from '../handler/bulk.js';
@@ -173,23 +174,37 @@ function claimInteger(args: Args, index: number, label: string, command = 'XCLAI
   return value;
 }
 
-/** Returns the reply for a claimed entry, or null. Drops a pending entry whose entry was deleted. */
-function claimEntry(txn: Txn, group: ConsumerGroup, id: StreamId, claim: Claim): Reply {
-  const entry = group.stream.entry(id);
-  if (entry === null) {
-    group.acknowledge(id);
-    return null;
-  }
-  const pending = group.pendingEntry(id);
-  if (pending === null ? !claim.force : idleMs(txn, pending) < claim.minIdleMs) return null;
+/**
+ * Claims those of the entries that qualify, and drops the pending entries whose stream entries were deleted.
+ *
+ * @returns The IDs of each kind, in the given order.
+ */
+function claimEntries(
+  txn: Txn,
+  group: ConsumerGroup,
+  ids: readonly StreamId[],
+  claim: Claim,
+): { claimed: StreamId[]; deleted: StreamId[] } {
   const { consumer, deliveredAt, retryCount, justId } = claim;
-  const earlier = pending?.deliveryCount ?? 1n;
-  const deliveries = justId ? earlier : nextDeliveryCount(earlier);
-  group.ensureConsumer(consumer, txn.now).activeAt = txn.now;
-  const deliveryCount = retryCount < 0n ? deliveries : retryCount;
-  group.putPending({ id, consumer, deliveredAt, deliveryCount });
-  return justId ? formatId(id) : entryReply(entry);
+  const areStored = ids.map((id) => group.stream.has(id));
+  const areClaimed = ids.map(() => false);
+  group.updatePending(ids, (pending, id, index) => {
+    if (!areStored[index]) return null;
+    if (pending === null ? !claim.force : idleMs(txn, pending) < claim.minIdleMs) return pending;
+    areClaimed[index] = true;
+    const earlier = pending?.deliveryCount ?? 1n;
+    const deliveries = justId ? earlier : nextDeliveryCount(earlier);
+    return { id, consumer, deliveredAt, deliveryCount: retryCount < 0n ? deliveries : retryCount };
+  });
+  const claimed = ids.filter((_, i) => areClaimed[i]);
+  if (claimed.length > 0) group.ensureConsumer(consumer, txn.now).activeAt = txn.now;
+  return { claimed, deleted: ids.filter((_, i) => !areStored[i]) };
 }
+
+const claimedReply = (txn: Txn, stream: Stream, ids: readonly StreamId[], claim: Claim): Reply =>
+  mapToReplies(txn, ids, (id) =>
+    claim.justId ? formatId(id) : entryReply(must(stream.entry(id), 'claimed entry')),
+  );
 
 function parseClaimOptions(txn: Txn, options: Args, claim: Claim): void {
   for (let i = 0; i < options.length; i++) {
@@ -220,14 +235,14 @@ function xclaim(txn: Txn, args: Args): Reply {
   parseClaimOptions(txn, args.slice(4 + ids.length), claim);
   if (claim.lastId > group.lastDeliveredId) group.lastDeliveredId = claim.lastId;
   openConsumer(txn, group, claim.consumer).seenAt = txn.now;
-  const replies = mapToReplies(txn, ids, (id) => claimEntry(txn, group, id, claim));
+  const { claimed } = claimEntries(txn, group, ids, claim);
   group.save();
-  return replies.filter((reply) => reply !== null);
+  return claimedReply(txn, group.stream, claimed, claim);
 }
 
 function xautoclaim(txn: Txn, args: Args): Reply {
   const claim = new Claim(txn, args, 'XAUTOCLAIM');
-  const start = parseBound(arg(args, 4), 'start');
+  let start = parseBound(arg(args, 4), 'start');
   let count = DEFAULT_CLAIM_COUNT;
   for (let i = 5; i < args.length; i++) {
     const token = optionToken(args[i]);
@@ -238,20 +253,23 @@ function xautoclaim(txn: Txn, args: Args): Reply {
   }
   const group = requireGroup(txn, args);
   openConsumer(txn, group, claim.consumer).seenAt = txn.now;
-  const maxExamined = Number(count) * CLAIM_SCAN_FACTOR;
-  const candidates = [...group.pendingEntries({ start, limit: maxExamined + 1 })];
-  const claimed: Reply[] = [];
-  const deleted: Reply[] = [];
-  let examined = 0;
-  for (const { id } of candidates) {
-    if (examined === maxExamined || claimed.length + deleted.length >= count) break;
-    examined++;
-    const reply = claimEntry(txn, group, id, claim);
-    if (reply !== null) claimed.push(reply);
-    else if (group.pendingEntry(id) === null) deleted.push(formatId(id));
+  const claimed: StreamId[] = [];
+  const deleted: StreamId[] = [];
+  let maxExamined = Number(count) * CLAIM_SCAN_FACTOR;
+  // Each round examines as many entries as are still wanted, so that it cannot find too many.
+  for (;;) {
+    const limit = Math.min(maxExamined, Number(count) - claimed.length - deleted.length);
+    const ids = group.pendingIds({ start, limit: limit + 1 });
+    const [next] = ids.splice(limit);
+    const round = claimEntries(txn, group, ids, claim);
+    for (const id of round.claimed) claimed.push(id);
+    for (const id of round.deleted) deleted.push(id);
+    maxExamined -= limit;
+    start = next ?? 0n;
+    if (next === undefined || limit === 0) break;
   }
   group.save();
-  return [formatId(candidates[examined]?.id ?? 0n), claimed, deleted];
+  return [formatId(start), claimedReply(txn, group.stream, claimed, claim), deleted.map(formatId)];
 }
 
 // XNACK.
@@ -294,12 +312,13 @@ function xnack(txn: Txn, args: Args): Reply {
   if (adjustCount === undefined) throw new CommandError('ERR mode must be SILENT, FAIL, or FATAL');
   const { ids, retryCount, force } = parseReleaseOptions(args.slice(3));
   let released = 0;
-  for (const id of ids) {
-    const pending = group.pendingEntry(id);
-    if (pending === null && !(force && group.stream.has(id))) continue;
-    group.release(id, retryCount ?? adjustCount(pending?.deliveryCount ?? 0n));
+  const firstOrder = group.lastReleaseOrder + 1;
+  group.updatePending(ids, (pending, id, index) => {
+    if (pending === null && !(force && group.stream.has(id))) return null;
     released++;
-  }
+    const deliveryCount = retryCount ?? adjustCount(pending?.deliveryCount ?? 0n);
+    return { id, consumer: null, order: firstOrder + index, deliveryCount };
+  });
   group.save();
   return released;
 }
@@ -478,9 +497,9 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const group = openGroup(txn, args);
       if (group === null) return 0;
-      const acknowledged = args.slice(2).filter((text) => group.acknowledge(parseId(text)));
+      const acknowledged = group.acknowledge(args.slice(2).map((text) => parseId(text)));
       group.save();
-      return acknowledged.length;
+      return acknowledged.filter(Boolean).length;
     },
   },
   {
@@ -535,7 +554,7 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
       const id = parseId(arg(args, 2));
       const [order, deliveryCount] = [integerArg(args, 3), int64Arg(args, 4)];
       if (order < 0 || deliveryCount < 0n) throw SYNTAX_ERROR;
-      group.putPending({ id, consumer: null, order, deliveryCount });
+      group.putPending([{ id, consumer: null, order, deliveryCount }]);
       group.save();
       group.indexDangling([id]);
       return OK;
@@ -555,12 +574,9 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
       const deliveryCount = int64Arg(args, 5);
       if (deliveryCount < 0n) throw SYNTAX_ERROR;
       const id = parseId(arg(args, 3));
-      group.putPending({
-        consumer: openConsumer(txn, group, textArg(args, 2)).name,
-        id,
-        deliveredAt: Math.min(toClusterTime(txn, integerArg(args, 4)), txn.now),
-        deliveryCount,
-      });
+      const consumer = openConsumer(txn, group, textArg(args, 2)).name;
+      const deliveredAt = Math.min(toClusterTime(txn, integerArg(args, 4)), txn.now);
+      group.putPending([{ id, consumer, deliveredAt, deliveryCount }]);
       group.save();
       group.indexDangling([id]);
       return OK;

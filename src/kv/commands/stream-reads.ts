@@ -15,7 +15,7 @@ import type { Txn } from '../handler/txn.js';
 import { arg, integerArg, optionToken, unlessInvalid } from '../spec/args.js';
 import { type Args, type CommandSpec, KEY_SPECS, rkvCommand } from '../spec/spec.js';
 import { Stream } from '../types/stream.js';
-import { ConsumerGroup, nextDeliveryCount } from '../types/stream-group.js';
+import { ConsumerGroup, nextDeliveryCount, type PendingEntry } from '../types/stream-group.js';
 import { formatId, MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
 import { openConsumer } from './stream-groups.js';
 import { entryReply, SLOW_STREAM_READ, SLOW_STREAM_WRITE } from './streams.js';
@@ -151,6 +151,13 @@ function xread(txn: Txn, args: Args): Reply {
   return streamsReply(items.flat());
 }
 
+const deliveredAgain = (txn: Txn, entry: PendingEntry, consumer: ByteKey): PendingEntry => ({
+  id: entry.id,
+  consumer,
+  deliveredAt: txn.now,
+  deliveryCount: nextDeliveryCount(entry.deliveryCount),
+});
+
 /** Each reply ends with the entry's idle time and its number of earlier deliveries. */
 function claimIdle(
   txn: Txn,
@@ -159,17 +166,12 @@ function claimIdle(
 ): Reply[] {
   if (minIdleMs === null) return [];
   const claimable = group.claimable(txn.now - minIdleMs, count);
+  group.putPending(claimable.map((entry) => deliveredAgain(txn, entry, consumer)));
   return mapToReplies(txn, claimable, (entry) => {
     const { id, deliveryCount } = entry;
     const { fields } = must(group.stream.entry(id), 'claimable entry');
     // Redis reports a released entry as idle since the Unix epoch.
     const idleMs = txn.now - (entry.consumer === null ? -txn.wallOffsetMs : entry.deliveredAt);
-    group.putPending({
-      id,
-      consumer,
-      deliveredAt: txn.now,
-      deliveryCount: nextDeliveryCount(deliveryCount),
-    });
     return [formatId(id), fields, idleMs, deliveryCount];
   });
 }
@@ -180,9 +182,12 @@ function deliverNew(txn: Txn, group: ConsumerGroup, read: StreamRead): Reply[] {
   const entries = group.stream.entries(group.lastDeliveredId + 1n, MAX_ID, count - replies.length);
   if (replies.length > 0 || (entries.length > 0 && !noAck))
     group.ensureConsumer(consumer, txn.now).activeAt = txn.now;
+  if (!noAck)
+    group.putPending(
+      entries.map(({ id }) => ({ id, consumer, deliveredAt: txn.now, deliveryCount: 1n })),
+    );
   for (const { id, fields } of entries) {
     group.advanceTo(id);
-    if (!noAck) group.putPending({ id, consumer, deliveredAt: txn.now, deliveryCount: 1n });
     replies.push(minIdleMs === null ? [formatId(id), fields] : [formatId(id), fields, 0, 0]);
   }
   return replies;
@@ -194,13 +199,18 @@ function redeliver(
   { consumer, count }: StreamRead,
   after: StreamId,
 ): Reply[] {
-  return [...group.pendingEntries({ consumer, start: after + 1n, limit: count })].map((pending) => {
-    const entry = group.stream.entry(pending.id);
-    if (entry === null) return [formatId(pending.id), NULL_ARRAY];
-    const deliveryCount = nextDeliveryCount(pending.deliveryCount);
-    group.putPending({ id: pending.id, consumer, deliveredAt: txn.now, deliveryCount });
+  const ids = group.pendingIds({ consumer, start: after + 1n, limit: count });
+  const storedIds: StreamId[] = [];
+  const replies = mapToReplies(txn, ids, (id): Reply => {
+    const entry = group.stream.entry(id);
+    if (entry === null) return [formatId(id), NULL_ARRAY];
+    storedIds.push(id);
     return entryReply(entry);
   });
+  group.updatePending(storedIds, (old) =>
+    deliveredAgain(txn, must(old, 'indexed pending entry'), consumer),
+  );
+  return replies;
 }
 
 /** Returns null if the stream is to be left out of the reply. */

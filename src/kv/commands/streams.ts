@@ -22,7 +22,7 @@ import {
   isReferencePolicy,
   keepReferences,
   type ReferencePolicy,
-  releaseEntry,
+  releaseEntries,
   trimEntries,
 } from '../types/stream-references.js';
 
@@ -201,11 +201,19 @@ function deleteEntries(
   );
   if (acknowledging !== undefined) groups.push(acknowledging);
   const ids = idTexts.map((text) => parseId(text));
-  const outcomes = ids.map((id) => {
-    if (acknowledging?.acknowledge(id) === false) return DELETION.notFound;
-    if (!releaseEntry(groups, id, policy)) return DELETION.stillReferenced;
-    return stream.delete(id) || acknowledging !== undefined ? DELETION.deleted : DELETION.notFound;
-  });
+  const outcomes = ids.map((): number => DELETION.notFound);
+  /** The positions in `ids` that have passed the checks so far. */
+  let indexes = ids.map((_, index) => index);
+  const remainingIds = (): StreamId[] => indexes.map((index) => ids[index] as StreamId);
+  const werePending = acknowledging?.acknowledge(ids);
+  if (werePending !== undefined) indexes = indexes.filter((index) => werePending[index]);
+  const areAllowed = releaseEntries(groups, remainingIds(), policy);
+  for (const [i, index] of indexes.entries())
+    if (!areAllowed[i]) outcomes[index] = DELETION.stillReferenced;
+  indexes = indexes.filter((_, i) => areAllowed[i]);
+  const existed = stream.delete(remainingIds());
+  for (const [i, index] of indexes.entries())
+    if (existed[i] || acknowledging !== undefined) outcomes[index] = DELETION.deleted;
   for (const group of groups) group.save();
   if (stream.length < oldLength) {
     if (policy === 'KEEPREF') keepReferences(stream, ids);

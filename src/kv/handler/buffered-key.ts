@@ -32,7 +32,16 @@ import { CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE, WRONG_TYPE } from './e
 import type { KeyspaceEvent, Notifier } from './events.js';
 import type { SourceKey, TxnSource } from './source.js';
 import { leafBytesFor, newTree, openTree } from './tree-write.js';
-import { type Element, type ElementRange, type Key, NONE, STRING, type Txn } from './txn.js';
+import {
+  type Element,
+  type ElementRange,
+  type ElementUpdate,
+  type Key,
+  type Named,
+  NONE,
+  STRING,
+  type Txn,
+} from './txn.js';
 import type { UndoLog } from './undo-log.js';
 
 /** The part of a transaction that its keys use. */
@@ -435,22 +444,14 @@ export class BufferedKey implements Key {
     return old;
   }
 
+  updateElements<T extends Named>(items: readonly T[], update: ElementUpdate<T>): void {
+    this.#updateElements(items, update, true);
+  }
+
   addElements(elements: readonly Element[]): number {
-    const tree = must(this.#tree(), 'the tree of the key');
-    const oldCount = tree.count;
-    const sorted = inNameOrder(this.#txn, elements);
-    for (const [i, element] of sorted.entries()) {
-      if (this.element(element.name) !== null) continue;
-      const index = tree.rank(element.name);
-      if (index === tree.count) {
-        const isNew = ({ name }: Element, at: number) =>
-          at === i || (at > i && name !== sorted[at - 1]?.name);
-        this.appendElements(sorted.filter(isNew));
-        break;
-      }
-      this.#edit({ index, deleteCount: 0, element });
-    }
-    return tree.count - oldCount;
+    const oldCount = this.elementCount;
+    this.#updateElements(elements, ({ value }, old) => old ?? value, false);
+    return this.elementCount - oldCount;
   }
 
   appendElements(elements: Iterable<Element>): void {
@@ -462,25 +463,10 @@ export class BufferedKey implements Key {
     }
   }
 
-  deleteElements(elements: readonly Pick<Element, 'name'>[]): number {
-    const tree = this.#tree();
-    if (tree === null) return 0;
-    const oldCount = tree.count;
-    // A run of adjacent elements takes one edit.
-    let [start, end] = [0, 0];
-    tree.expectedLookups = inNameOrder(this.#txn, elements);
-    for (const { name } of tree.expectedLookups) {
-      this.#txn.charge(ELEMENT_LOOKUP_STEPS + nameSteps(name));
-      if (!tree.has(name)) continue;
-      if (tree.rank(name) > end) {
-        this.deleteRange(start, end);
-        start = tree.rank(name);
-      }
-      end = tree.rank(name) + 1;
-    }
-    this.deleteRange(start, end);
-    tree.expectedLookups = null;
-    return oldCount - tree.count;
+  deleteElements(elements: readonly Named[]): number {
+    const oldCount = this.elementCount;
+    this.#updateElements(elements, () => null, false);
+    return oldCount - this.elementCount;
   }
 
   deleteRange(start: number, end: number): void {
@@ -580,6 +566,66 @@ export class BufferedKey implements Key {
     if (tree !== null && tree.edits.length > editCount)
       for (const repeated of tree.rollBack(editCount)) this.#txn.charge(editSteps(repeated));
     return tree;
+  }
+
+  /** @param readsValues - If false, `update` sees every stored value as empty. */
+  #updateElements<T extends Named>(
+    items: readonly T[],
+    update: ElementUpdate<T>,
+    readsValues: boolean,
+  ): void {
+    if (items.length === 0) return;
+    const sorted = inNameOrder(this.#txn, items);
+    const tree = this.#tree();
+    let next = 0;
+    /** Returns the final value of the next name, after all items that have it. */
+    const updateNext = (old: Uint8Array | null): Uint8Array | null => {
+      const { name } = sorted[next] as T;
+      let value = old;
+      do {
+        this.#txn.charge(nameSteps(name));
+        value = update(sorted[next++] as T, value);
+      } while (next < sorted.length && (sorted[next] as T).name === name);
+      return value;
+    };
+    if (tree !== null) {
+      tree.expectedLookups = sorted;
+      // Adjacent elements are deleted with one edit, which can unlink pages. The first of them has its own
+      // edit: most have no such neighbor, and waiting to find out would mean coming back to their leaf.
+      let [runStart, runLength] = [-1, 0];
+      while (next < sorted.length) {
+        const { name } = sorted[next] as T;
+        this.#txn.charge(ELEMENT_LOOKUP_STEPS);
+        const rank = tree.rank(name);
+        if (rank === tree.count) break;
+        const old = !tree.has(name) ? null : readsValues ? tree.get(name) : EMPTY_BYTES;
+        if (old !== null) this.#txn.charge(old.length / BYTES_PER_STEP);
+        const value = updateNext(old);
+        if (value === old) continue;
+        if (value === null && rank === runStart + runLength) runLength++;
+        else {
+          this.deleteRange(runStart, runStart + runLength);
+          const index = rank - runLength;
+          this.#edit({
+            index,
+            deleteCount: Number(old !== null),
+            element: value && { name, value },
+          });
+          runStart = value === null ? index : -1;
+          runLength = 0;
+        }
+      }
+      this.deleteRange(runStart, runStart + runLength);
+      tree.expectedLookups = null;
+    }
+    // The remaining names are above all stored ones, so they need no lookups, and fill whole leaves.
+    const appended: Element[] = [];
+    while (next < sorted.length) {
+      const { name } = sorted[next] as T;
+      const value = updateNext(null);
+      if (value !== null) appended.push({ name, value });
+    }
+    if (appended.length > 0) this.appendElements(appended);
   }
 
   #writeChunks(patch: Patch): void {

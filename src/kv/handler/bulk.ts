@@ -1,14 +1,9 @@
 /** Sorting and collecting within the execution budget. */
 
 import { type Reply, replyBytes } from '../../api/reply.js';
-import type { ByteKey } from '../../common/bytes.js';
 import { nameSteps, sortSteps } from './budget.js';
 import { REPLY_TOO_LARGE } from './errors.js';
-import type { Txn } from './txn.js';
-
-interface Named {
-  readonly name: ByteKey;
-}
+import type { Named, Txn } from './txn.js';
 
 /** The bits of an integer that a double holds exactly. */
 const SAFE_BITS = 53;

@@ -152,6 +152,14 @@ export interface Txn {
 
 export type { Element };
 
+export type Named = Pick<Element, 'name'>;
+
+/**
+ * Gets the value of the element that an item names, or null if there is none. Returns the value to
+ * store, or null for none, or `old` itself to leave the element alone.
+ */
+export type ElementUpdate<T> = (item: T, old: Uint8Array | null) => Uint8Array | null;
+
 export interface ElementRange extends NameRange {
   /** Visit the same names in descending order. */
   readonly reverse?: boolean;
@@ -247,6 +255,15 @@ export interface Key {
   /** Returns the previous value, or null if there was nothing to delete. */
   deleteElement(name: ByteKey): Uint8Array | null;
   /**
+   * Inserts, changes or deletes the elements that some items name, given in any order. It calls `update`
+   * in name order, so that each page is visited and rewritten once, here and on every replica. Items with
+   * the same name keep their order, and each sees the result of the one before.
+   *
+   * @param update - May read other elements, but must not write any. If the key does not exist, it must
+   *   call `createCollection` before it returns a value.
+   */
+  updateElements<T extends Named>(items: readonly T[], update: ElementUpdate<T>): void;
+  /**
    * Inserts those elements that an existing collection lacks, given in any order.
    *
    * @returns How many were inserted. Of several with the same name, only the first is.
@@ -255,7 +272,7 @@ export interface Key {
   /** Adds elements at the end of an existing collection. Their names must keep its order. */
   appendElements(elements: Iterable<Element>): void;
   /** Deletes elements by name, given in any order. Returns how many existed. */
-  deleteElements(elements: readonly Pick<Element, 'name'>[]): number;
+  deleteElements(elements: readonly Named[]): number;
   /** Counts the elements whose names are below `name`. */
   rank(name: ByteKey): number;
   /** Up to `length` bytes of an existing element's name. A short prefix is cheap even if the name is huge. */

@@ -7,9 +7,9 @@
  */
 import { MAX_MEMBER_BYTES } from '../../api/limits.js';
 import type { ReplyPacker } from '../../api/packed-reply.js';
-import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, getLatin1, toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
-import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
+import { decodeUint, encodeUint, mix32, putUint32 } from '../../common/integers.js';
 import type { EpochMs } from '../../common/time.js';
 import { MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
 import type { ByteSpan } from '../../storage/tree/element-view.js';
@@ -29,6 +29,9 @@ export const EXPIRY_INDEX_FROM: ByteKey = '\x01';
 export const positionName = (position: number): ByteKey =>
   position >= POSITIONS ? MEMBERS_TO : MEMBERS_FROM + encodeUint(position, POSITION_BYTES);
 
+/** Holds the name of a short member, which then takes one string instead of a concatenation. */
+const scratch = Buffer.alloc(256);
+
 export function memberName(member: Uint8Array): ByteKey {
   const suffixAt = member.length - SUFFIX_BYTES;
   // FNV-1a, or for a large member the native CRC-32, which is many times faster.
@@ -36,8 +39,14 @@ export function memberName(member: Uint8Array): ByteKey {
   if (member.length > MAX_INLINE_NAME_BYTES) hash = crc32(member.subarray(0, suffixAt)) | 0;
   else
     for (let i = 0; i < suffixAt; i++) hash = Math.imul(hash ^ (member[i] as number), 0x01000193);
-  const suffix = ((member[suffixAt] ?? 0) << 8) | (member[suffixAt + 1] ?? 0);
-  return positionName((mix32(hash) >>> 8) * (1 << (8 * SUFFIX_BYTES)) + suffix) + toByteKey(member);
+  putUint32(scratch, 0, mix32(hash) >>> 8);
+  scratch[4] = suffixAt < 0 ? 0 : (member[suffixAt] as number);
+  scratch[5] = member.length === 0 ? 0 : (member[suffixAt + 1] as number);
+  const start = 1 + POSITION_BYTES;
+  if (start + member.length > scratch.length)
+    return getLatin1(scratch, 0, start) + toByteKey(member);
+  scratch.set(member, start);
+  return getLatin1(scratch, 0, start + member.length);
 }
 
 /** Call before storing a member. A script or RESTORE can exceed the limit on a client's arguments. */

@@ -11,13 +11,11 @@ import { MAX_FIELD_AND_VALUE_BYTES, MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '..
 import type { ReplyPacker } from '../../api/packed-reply.js';
 import type { Reply } from '../../api/reply.js';
 import { ByteReader, ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
-import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, EMPTY_BYTES, fromByteKey } from '../../common/bytes.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
-import { mapKey } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import { weightOf } from '../../storage/store/expiry-index.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
-import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT, CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE } from '../handler/errors.js';
 import { toClusterTime, toUnixTime } from '../handler/time.js';
 import { type Element, HASH, type Key, type Txn } from '../handler/txn.js';
@@ -30,8 +28,10 @@ import {
   expiryIndexTime,
   memberInSpan,
   memberName,
+  memberText,
   packMember,
 } from './element-names.js';
+import type { RdbField } from './rdb/rdb-object.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
 /** Redis's default `hash-max-listpack-entries`. Only this many fields are kept in insertion order. */
@@ -89,10 +89,19 @@ function sequenceOf({ value: { bytes, start } }: ElementView): number {
 /** What a reply has of each field. */
 export type FieldParts = 'names' | 'values' | 'both';
 
-export interface FieldWrite {
-  readonly field: Uint8Array;
-  readonly value: Uint8Array;
-  readonly expiresAt: EpochMs | null;
+/** What a command stores in a field. An expiry in the past deletes the field. */
+export type FieldContent = Pick<Field, 'value' | 'expiresAt'>;
+
+/**
+ * Gets a field, or null if it is missing or expired, and the index of its name. Returns the content to
+ * store, or null to delete the field, or undefined to leave it alone.
+ */
+type FieldUpdate = (field: Field | null, index: number) => FieldContent | null | undefined;
+
+function checkSizes(name: Uint8Array, value: Uint8Array): void {
+  if (name.length > MAX_MEMBER_BYTES) throw MEMBER_TOO_LARGE;
+  if (value.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
+  if (name.length + value.length > MAX_FIELD_AND_VALUE_BYTES) throw PAIR_TOO_LARGE;
 }
 
 /**
@@ -131,15 +140,27 @@ const EMPTY_HEADER = Buffer.alloc(2 * UINT56_BYTES);
 const headerField = (key: Key, offset: number): number =>
   key.size === 0 ? 0 : getUint56(key.value(), offset);
 
-function setHeaderField(key: Key, offset: number, value: number): number {
+function setHeaderField(key: Key, offset: number, value: number): void {
   const header = Buffer.from(key.value());
   putUint56(header, offset, value);
   key.setHeader(header);
-  return value;
 }
 
 const expiringCount = (key: Key): number => headerField(key, EXPIRING_COUNT_AT);
 const fieldCount = (key: Key): number => key.elementCount - expiringCount(key);
+
+/** Adds or removes an index element. */
+interface ExpiryChange {
+  readonly name: ByteKey;
+  readonly expiresAt: EpochMs;
+  readonly exists: boolean;
+}
+
+const expiryChange = (fieldName: ByteKey, expiresAt: EpochMs, exists: boolean): ExpiryChange => ({
+  name: expiryIndexName(expiresAt, memberText(fieldName)),
+  expiresAt,
+  exists,
+});
 
 /** A view of a key as a hash. The first field creates the key, and deleting the last removes it. */
 export class Hash {
@@ -162,59 +183,43 @@ export class Hash {
     return this.#ifLive(record && decodeField(record));
   }
 
-  /** Returns whether a field was added. An expiry in the past deletes the field. */
-  set(field: Uint8Array, value: Uint8Array, expiresAt: EpochMs | null): boolean {
-    if (field.length > MAX_MEMBER_BYTES) throw MEMBER_TOO_LARGE;
-    if (value.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
-    if (field.length + value.length > MAX_FIELD_AND_VALUE_BYTES) throw PAIR_TOO_LARGE;
-    if (this.#txn.isExpired(expiresAt)) {
-      this.delete(field);
-      return false;
-    }
+  /** An expiry in the past deletes the field. */
+  set(field: Uint8Array, value: Uint8Array, expiresAt: EpochMs | null): void {
+    this.update([field], () => ({ value, expiresAt }));
+  }
+
+  /** Adds, changes or deletes fields. Calls `update` in the order of `Key.updateElements`. */
+  update(names: readonly Uint8Array[], update: FieldUpdate): void {
     const { key } = this;
-    if (!key.exists) key.createCollection(HASH, EMPTY_HEADER);
-    const name = memberName(field);
-    const record = key.element(name);
-    const old = record && decodeField(record);
-    const live = this.#ifLive(old);
-    const sequence = live?.sequence ?? this.#nextSequence();
-    key.putElement(name, encodeField({ value, expiresAt, sequence }));
-    this.#updateExpiryIndex(field, old?.expiresAt ?? null, expiresAt);
-    return live === null;
-  }
-
-  /** Like `set` for each field in turn. Returns how many were added. */
-  setAll(fields: readonly FieldWrite[]): number {
-    let added = 0;
-    let next = 0;
-    const set = ({ field, value, expiresAt }: FieldWrite): void => {
-      if (this.set(field, value, expiresAt)) added++;
-    };
-    // Only a small hash remembers the order of its fields.
-    while (next < fields.length && (fields.length === 1 || this.length < MAX_LISTPACK_FIELDS))
-      set(fields[next++] as FieldWrite);
-    const rest = fields.slice(next).map((item) => ({ name: memberName(item.field), item }));
-    for (const { item } of inNameOrder(this.#txn, rest)) set(item);
-    return added;
-  }
-
-  /** Returns the deleted field, or null if it was missing or expired. */
-  delete(field: Uint8Array): Field | null {
-    const record = this.key.deleteElement(memberName(field));
-    if (record === null) return null;
-    const old = decodeField(record);
-    this.#updateExpiryIndex(field, old.expiresAt, null);
-    if (this.key.elementCount === 0) this.key.delete();
-    return this.#ifLive(old);
-  }
-
-  /** Like `delete` for each field in turn. */
-  deleteAll(fields: readonly Uint8Array[]): (Field | null)[] {
-    const deleted = new Array<Field | null>(fields.length);
-    const named = fields.map((field, index) => ({ name: memberName(field), field, index }));
-    for (const { field, index } of inNameOrder(this.#txn, named))
-      deleted[index] = this.delete(field);
-    return deleted;
+    const oldSequence = headerField(key, LAST_SEQUENCE_AT);
+    let lastSequence = oldSequence;
+    let { length } = this;
+    const expiryChanges: ExpiryChange[] = [];
+    const items = names.map((field, index) => ({ name: memberName(field), index }));
+    key.updateElements(items, ({ name, index }, record) => {
+      const old = record && decodeField(record);
+      const live = this.#ifLive(old);
+      const content = update(live, index);
+      if (content === undefined) return record;
+      if (content !== null) checkSizes(names[index] as Uint8Array, content.value);
+      const kept = content === null || this.#txn.isExpired(content.expiresAt) ? null : content;
+      const [from, to] = [old?.expiresAt ?? null, kept?.expiresAt ?? null];
+      if (from !== to) {
+        if (from !== null) expiryChanges.push(expiryChange(name, from, false));
+        if (to !== null) expiryChanges.push(expiryChange(name, to, true));
+      }
+      // The number follows from the field's place in the command, which may leave harmless gaps.
+      const sequence =
+        live?.sequence ?? (length < MAX_LISTPACK_FIELDS ? oldSequence + 1 + index : 0);
+      length += Number(kept !== null) - Number(old !== null);
+      if (kept === null) return null;
+      lastSequence = Math.max(lastSequence, sequence);
+      if (!key.exists) key.createCollection(HASH, EMPTY_HEADER);
+      return encodeField({ value: kept.value, expiresAt: kept.expiresAt, sequence });
+    });
+    if (lastSequence > oldSequence) setHeaderField(key, LAST_SEQUENCE_AT, lastSequence);
+    if (expiryChanges.length > 0) this.#updateExpiryIndex(expiryChanges);
+    if (length === 0 && key.exists) key.delete();
   }
 
   /** Returns all fields, including expired ones. */
@@ -247,29 +252,16 @@ export class Hash {
     return field === null || this.#txn.isExpired(field.expiresAt) ? null : field;
   }
 
-  #nextSequence(): number {
-    if (this.length >= MAX_LISTPACK_FIELDS) return 0;
-    return setHeaderField(this.key, LAST_SEQUENCE_AT, headerField(this.key, LAST_SEQUENCE_AT) + 1);
-  }
-
-  #updateExpiryIndex(
-    field: Uint8Array,
-    oldExpiry: EpochMs | null,
-    newExpiry: EpochMs | null,
-  ): void {
-    if (oldExpiry === newExpiry) return;
+  #updateExpiryIndex(changes: readonly ExpiryChange[]): void {
     const { key } = this;
+    key.updateElements(changes, ({ exists }) => (exists ? EMPTY_BYTES : null));
     let count = expiringCount(key);
-    if (oldExpiry !== null) {
-      key.deleteElement(expiryIndexName(oldExpiry, toByteKey(field)));
-      count--;
+    let next = key.nextElementExpiry;
+    for (const { expiresAt, exists } of changes) {
+      count += exists ? 1 : -1;
+      if (exists && expiresAt < (next ?? Infinity)) next = expiresAt;
     }
-    if (newExpiry !== null) {
-      key.putElement(expiryIndexName(newExpiry, toByteKey(field)), EMPTY_BYTES);
-      count++;
-      if (newExpiry < (key.nextElementExpiry ?? Infinity)) key.setNextElementExpiry(newExpiry);
-    }
-    if (count === 0) key.setNextElementExpiry(null);
+    key.setNextElementExpiry(count === 0 ? null : next);
     setHeaderField(key, EXPIRING_COUNT_AT, count);
   }
 }
@@ -295,17 +287,20 @@ export const HASH_TYPE: ValueType<'hash'> = {
   },
 
   restore(txn, key, items) {
-    const hash = new Hash(txn, key);
-    const seen = new Set<string>();
-    const fields = Array.from(items, ({ field, value, expiresAt }) => {
+    const fields = Array.from(items, (item) => {
       txn.charge(RESTORED_ITEM_STEPS);
-      const name = mapKey(toByteKey(field));
-      if (seen.has(name)) throw BAD_FORMAT;
-      seen.add(name);
-      return { field, value, expiresAt: expiresAt === null ? null : toClusterTime(txn, expiresAt) };
+      return item;
     });
     if (fields.length === 0) throw BAD_FORMAT;
-    hash.setAll(fields);
+    let previous: Uint8Array | null = null;
+    const names = fields.map(({ field }) => field);
+    new Hash(txn, key).update(names, (_old, index) => {
+      const { field, value, expiresAt } = fields[index] as RdbField;
+      // Equal names are visited one after the other.
+      if (previous !== null && Buffer.compare(previous, field) === 0) throw BAD_FORMAT;
+      previous = field;
+      return { value, expiresAt: expiresAt === null ? null : toClusterTime(txn, expiresAt) };
+    });
   },
 
   mapElementTimes({ name, value }, convert) {

@@ -6,10 +6,9 @@
 import type { ReplyPacker } from '../../api/packed-reply.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
-import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import type { RangeReply } from '../handler/range-reply.js';
-import { type Element, type Key, type Txn, ZSET } from '../handler/txn.js';
+import { type Element, type Key, ZSET } from '../handler/txn.js';
 import { checkMemberName, memberName, memberText } from './element-names.js';
 import { fitsListpack, MAX_LISTPACK_MEMBERS, memberCount } from './set.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
@@ -152,40 +151,39 @@ export class SortedSet {
    *   which must not be NaN, or null to leave the member alone.
    */
   putAll(
-    txn: Txn,
     entries: readonly ScoredMember[],
     choose: (old: number | null, given: number) => number | null,
   ): void {
     const { key } = this;
+    // Alternating between the members and the index would descend the tree for every edit.
     const removed: Element[] = [];
-    const added: ScoredName[] = [];
-    for (const { name, score: given } of inNameOrder(txn, entries.map(toScoredName))) {
-      const stored = key.element(name);
+    const added: Element[] = [];
+    let lastChanged: ByteKey | null = null;
+    key.updateElements(entries.map(toScoredName), ({ name, score: given }, stored) => {
       const old = stored && decodeScore(stored);
       const score = choose(old, given);
-      if (score === null || score === old) continue;
+      if (score === null || score === old) return stored;
       if (!key.exists) key.createCollection(ZSET);
-      const entry = { name, score };
-      key.putElement(name, memberRecord(entry).value);
-      if (added.at(-1)?.name === name) added.pop();
+      if (name === lastChanged) added.pop();
       else if (old !== null) removed.push(indexRecord({ name, score: old }));
-      added.push(entry);
-    }
-    if (added.length === 0) return;
-    // Alternating between the members and the index would descend the tree for every edit.
+      lastChanged = name;
+      const entry = { name, score };
+      added.push(indexRecord(entry));
+      return memberRecord(entry).value;
+    });
     key.deleteElements(removed);
-    key.addElements(added.map(indexRecord));
+    key.addElements(added);
   }
 
   /** Returns how many of the members existed. Deletes the key with its last member. */
-  removeAll(txn: Txn, members: readonly Uint8Array[]): number {
+  removeAll(members: readonly Uint8Array[]): number {
     const { key } = this;
     const names = members.map((member) => ({ name: memberName(member) }));
     const removed: Element[] = [];
-    for (const { name } of inNameOrder(txn, names)) {
-      const old = key.deleteElement(name);
+    key.updateElements(names, ({ name }, old) => {
       if (old !== null) removed.push(indexRecord({ name, score: decodeScore(old) }));
-    }
+      return null;
+    });
     if (key.deleteElements(removed) > 0 && key.elementCount === 0) key.delete();
     return removed.length;
   }
@@ -277,8 +275,12 @@ export class SortedSet {
       : { start, end, reverse, shape: 'array', write: packIndexMember };
   }
 
-  /** Removes the entries with `start <= rank < end <= size`. */
-  removeSlice(start: number, end: number): void {
+  /**
+   * Removes the entries with `start <= rank < end <= size`.
+   *
+   * @param entries - Those entries in any order, if the caller has read them.
+   */
+  removeSlice(start: number, end: number, entries?: readonly ScoredMember[]): void {
     const { size, key } = this;
     if (end - start > SHORT_RANGE && 2 * (end - start) > size) {
       // Rewriting the smaller part leaves the rest to background garbage collection.
@@ -286,7 +288,7 @@ export class SortedSet {
       const kept = [...this.slice(0, start), ...this.slice(end, size)];
       if (SortedSet.store(key, kept.map(toScoredName)) > 0) key.setExpiry(expiresAt);
     } else if (start < end) {
-      const removed = this.slice(start, end);
+      const removed = entries ?? this.slice(start, end);
       key.deleteRange(size + start, size + end);
       key.deleteElements(removed.map(toScoredName));
       if (key.elementCount === 0) key.delete();

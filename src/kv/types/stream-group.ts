@@ -22,7 +22,14 @@
 import { NEWER_COMMANDS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { NameRange } from '../../api/key-range.js';
 import { must } from '../../common/assert.js';
-import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import {
+  asBuffer,
+  type ByteKey,
+  EMPTY_BYTES,
+  fromByteKey,
+  getLatin1,
+  putLatin1,
+} from '../../common/bytes.js';
 import { INT64_MAX } from '../../common/decimal.js';
 import { NameMap } from '../../common/map-key.js';
 import { CommandError } from '../handler/errors.js';
@@ -97,6 +104,10 @@ const TIME_BYTES = 8;
 /** Makes negative times sort first. */
 const TIME_BIAS = 2n ** 63n;
 
+/** A `DataView` converts a bigint in one step, where the methods of `Buffer` allocate several. */
+const scratch = new DataView(new ArrayBuffer(8));
+const scratchBytes = new Uint8Array(scratch.buffer);
+
 /** Ends with a colon, for `prefixRange`. */
 const scope = (name: ByteKey): ByteKey => `${name.length}:${name}:`;
 const prefixRange = (prefix: ByteKey): BoundedRange => ({
@@ -144,25 +155,26 @@ function decodeConsumer(name: ByteKey, value: Uint8Array): Consumer {
 function encodePending(entry: PendingEntry): Buffer {
   const bytes = Buffer.allocUnsafe(PENDING_HEADER_BYTES + (entry.consumer?.length ?? TIME_BYTES));
   bytes.writeDoubleBE(entry.consumer === null ? RELEASED : entry.deliveredAt, 0);
-  bytes.writeBigInt64BE(BigInt.asIntN(64, entry.deliveryCount), 8);
+  scratch.setBigInt64(0, entry.deliveryCount);
+  bytes.set(scratchBytes, 8);
   if (entry.consumer === null) bytes.writeDoubleBE(entry.order, 16);
-  else bytes.write(entry.consumer, 16, 'latin1');
+  else putLatin1(bytes, 16, entry.consumer);
   return bytes;
 }
 
 export function decodePending(id: StreamId, value: Uint8Array): PendingEntry {
   const bytes = asBuffer(value);
   const deliveredAt = bytes.readDoubleBE(0);
-  const deliveryCount = bytes.readBigInt64BE(8);
+  for (let i = 0; i < scratchBytes.length; i++) scratchBytes[i] = bytes[8 + i] as number;
+  const deliveryCount = scratch.getBigInt64(0);
   return deliveredAt === RELEASED
     ? { id, consumer: null, order: bytes.readDoubleBE(16), deliveryCount }
-    : { id, consumer: bytes.toString('latin1', 16), deliveredAt, deliveryCount };
+    : { id, consumer: getLatin1(bytes, 16, bytes.length), deliveredAt, deliveryCount };
 }
 
 function nameWithTime(prefix: ByteKey, time: number, id: StreamId): ByteKey {
-  const bytes = Buffer.allocUnsafe(TIME_BYTES + ID_BYTES);
-  bytes.writeBigUInt64BE(BigInt.asUintN(64, BigInt(Math.floor(time)) + TIME_BIAS));
-  return prefix + toByteKey(writeId(bytes, id, TIME_BYTES));
+  scratch.setBigUint64(0, BigInt(Math.floor(time)) + TIME_BIAS);
+  return nameWithId(prefix + getLatin1(scratchBytes, 0, TIME_BYTES), id);
 }
 
 const timeInName = (name: ByteKey): number =>
@@ -207,14 +219,12 @@ export class ConsumerGroup {
   #hasTimeIndex: boolean;
   /** Looked up once, so that a large XACK does not search an empty index for each ID. */
   #hasDangling: boolean | undefined;
-  /** The highest order of a released entry. Looked up by the first release. */
-  #lastOrder: number | undefined;
   readonly #openConsumers = new NameMap<Consumer>();
   /**
-   * Whether each changed element of the indexes is to exist. `save` writes them together,
+   * The changes to the indexes, in order. `save` writes them together,
    * since alternating with the pending entries would descend the tree for every edit.
    */
-  readonly #indexChanges = new NameMap<boolean>();
+  readonly #indexChanges: { readonly name: ByteKey; readonly exists: boolean }[] = [];
 
   private constructor(stream: Stream, name: ByteKey, value: Uint8Array) {
     this.stream = stream;
@@ -274,14 +284,8 @@ export class ConsumerGroup {
 
   /** Writes the records that have changed. */
   save(): void {
-    const added: Element[] = [];
-    const removed: Element[] = [];
-    for (const [name, exists] of this.#indexChanges) {
-      (exists ? added : removed).push({ name, value: EMPTY_BYTES });
-      this.#indexChanges.delete(name);
-    }
-    this.#key.deleteElements(removed);
-    this.#key.addElements(added);
+    const changes = this.#indexChanges.splice(0);
+    this.#key.updateElements(changes, ({ exists }) => (exists ? EMPTY_BYTES : null));
     const bytes = Buffer.allocUnsafe(GROUP_BYTES + Number(this.#hasTimeIndex)).fill(1, GROUP_BYTES);
     writeId(bytes, this.lastDeliveredId);
     bytes.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead ?? -1n), 16);
@@ -301,11 +305,12 @@ export class ConsumerGroup {
   }
 
   consumer(name: ByteKey): Consumer | null {
-    if (!this.#openConsumers.has(name)) {
-      const value = this.#key.element(this.#consumerPrefix + name);
-      if (value !== null) this.#openConsumers.set(name, decodeConsumer(name, value));
-    }
-    return this.#openConsumers.get(name) ?? null;
+    const open = this.#openConsumers.get(name);
+    if (open !== undefined) return open;
+    const value = this.#key.element(this.#consumerPrefix + name);
+    const consumer = value && decodeConsumer(name, value);
+    if (consumer !== null) this.#openConsumers.set(name, consumer);
+    return consumer;
   }
 
   /** Returns a consumer, creating it if necessary. */
@@ -329,12 +334,12 @@ export class ConsumerGroup {
   /** Returns the number of pending entries that were deleted with the consumer. */
   deleteConsumer(name: ByteKey): number {
     if (this.consumer(name) === null) return 0;
-    const entries = [...this.pendingEntries({ consumer: name })];
-    for (const { id } of entries) this.acknowledge(id);
+    const ids = this.pendingIds({ consumer: name });
+    this.acknowledge(ids);
     this.#openConsumers.delete(name);
     this.#key.deleteElement(this.#consumerPrefix + name);
     this.consumerCount--;
-    return entries.length;
+    return ids.length;
   }
 
   pendingEntry(id: StreamId): PendingEntry | null {
@@ -344,17 +349,24 @@ export class ConsumerGroup {
 
   /** Iterates in ID order; for one consumer, as of the last `save`. The stream must not be modified until the iteration ends. */
   *pendingEntries(query: PendingQuery): Generator<PendingEntry, void> {
-    const { start = 0n, end = MAX_ID, limit = Infinity, reverse = false, consumer } = query;
-    const isWholeGroup = consumer === undefined;
-    const prefix = isWholeGroup ? this.#pendingPrefix : this.#indexPrefix(consumer);
-    const range = { ...idRange(prefix, start, end, limit), reverse };
-    for (const { name, value } of this.#key.range(range)) {
+    for (const { name, value } of this.#pendingElements(query)) {
       this.stream.txn.charge(PENDING_STEPS);
       const id = idInName(name);
-      yield isWholeGroup
+      yield query.consumer === undefined
         ? decodePending(id, value)
         : must(this.pendingEntry(id), 'indexed pending entry');
     }
+  }
+
+  /** The IDs of `pendingEntries`. */
+  pendingIds(query: PendingQuery): StreamId[] {
+    return Array.from(this.#pendingElements(query), ({ name }) => idInName(name));
+  }
+
+  #pendingElements(query: PendingQuery): Iterable<Element> {
+    const { start = 0n, end = MAX_ID, limit = Infinity, reverse = false, consumer } = query;
+    const prefix = consumer === undefined ? this.#pendingPrefix : this.#indexPrefix(consumer);
+    return this.#key.range({ ...idRange(prefix, start, end, limit), reverse });
   }
 
   /** Counts the stream entries from the entry `start` to `end` inclusive that are pending. */
@@ -395,7 +407,7 @@ export class ConsumerGroup {
         if (entries.length === limit) break;
         const id = idInName(name);
         if (this.stream.has(id)) entries.push(must(this.pendingEntry(id), 'indexed pending entry'));
-        else this.#indexChanges.set(name, false);
+        else this.#indexChanges.push({ name, exists: false });
       }
     return entries;
   }
@@ -412,46 +424,73 @@ export class ConsumerGroup {
     return first === undefined ? null : timeInName(first.name);
   }
 
-  /** Adds, updates or reassigns a pending entry. Its consumer, if it has one, must exist. */
-  putPending(entry: PendingEntry): void {
-    const { id, consumer } = entry;
-    if (consumer === null)
-      this.stream.txn.requireClusterVersion(
-        NEWER_COMMANDS_CLUSTER_VERSION,
-        'an entry that XNACK has released',
-      );
-    const old = this.#key.putElement(nameWithId(this.#pendingPrefix, id), encodePending(entry));
-    const previous = old && decodePending(id, old);
-    if (previous !== null) this.#indexForClaims(previous, false);
-    this.#indexForClaims(entry, true);
-    if (previous?.consumer === consumer) return;
-    if (previous !== null) this.#unassign(previous);
-    this.pendingCount++;
-    if (consumer === null) return;
-    this.#indexChanges.set(nameWithId(this.#indexPrefix(consumer), id), true);
-    must(this.consumer(consumer), 'consumer').pendingCount++;
+  /** The highest order of a released entry, or 0. */
+  get lastReleaseOrder(): number {
+    const [last] = this.#key.range({
+      ...prefixRange(this.#releasedPrefix),
+      limit: 1,
+      reverse: true,
+    });
+    return last === undefined ? 0 : timeInName(last.name);
   }
 
-  /** Makes an entry pending without a consumer, to be claimed after those that were released before. */
-  release(id: StreamId, deliveryCount: bigint): void {
-    if (this.#lastOrder === undefined) {
-      const range = { ...prefixRange(this.#releasedPrefix), limit: 1, reverse: true };
-      const [last] = this.#key.range(range);
-      this.#lastOrder = last === undefined ? 0 : timeInName(last.name);
-    }
-    this.putPending({ id, consumer: null, order: ++this.#lastOrder, deliveryCount });
+  /**
+   * Adds, changes or removes the pending entries of some IDs, like `Key.updateElements`.
+   *
+   * @param update - Gets the entry of `ids[index]`, or null if that is not pending. Returns the entry to
+   *   store, whose consumer must exist if it has one, or null for none, or `old` to leave it alone.
+   */
+  updatePending(
+    ids: readonly StreamId[],
+    update: (old: PendingEntry | null, id: StreamId, index: number) => PendingEntry | null,
+  ): void {
+    const { txn } = this.stream;
+    txn.charge(ids.length * PENDING_STEPS);
+    const items = ids.map((id, index) => ({
+      name: nameWithId(this.#pendingPrefix, id),
+      id,
+      index,
+    }));
+    this.#key.updateElements(items, ({ id, index }, value) => {
+      const old = value && decodePending(id, value);
+      const entry = update(old, id, index);
+      if (entry === old) return value;
+      if (entry?.consumer === null)
+        txn.requireClusterVersion(
+          NEWER_COMMANDS_CLUSTER_VERSION,
+          'an entry that XNACK has released',
+        );
+      if (old !== null) this.#indexForClaims(old, false);
+      if (entry === null) this.#dropDangling(id);
+      else this.#indexForClaims(entry, true);
+      if (old?.consumer !== entry?.consumer) {
+        if (old !== null) this.#setAssigned(old, false);
+        if (entry !== null) this.#setAssigned(entry, true);
+      }
+      return entry && encodePending(entry);
+    });
   }
 
-  /** Removes a pending entry. Returns whether it existed. */
-  acknowledge(id: StreamId): boolean {
-    const old = this.#key.deleteElement(nameWithId(this.#pendingPrefix, id));
-    if (old === null) return false;
-    const entry = decodePending(id, old);
-    this.#unassign(entry);
-    this.#indexForClaims(entry, false);
+  /** Adds, updates or reassigns pending entries. Their consumers must exist. */
+  putPending(entries: readonly PendingEntry[]): void {
+    const ids = entries.map(({ id }) => id);
+    this.updatePending(ids, (_old, _id, index) => entries[index] as PendingEntry);
+  }
+
+  /** Removes pending entries. Returns for each ID whether it was pending. */
+  acknowledge(ids: readonly StreamId[]): boolean[] {
+    const werePending = new Array<boolean>(ids.length).fill(false);
+    this.updatePending(ids, (old, _id, index) => {
+      werePending[index] = old !== null;
+      return null;
+    });
+    return werePending;
+  }
+
+  #dropDangling(id: StreamId): void {
     this.#hasDangling ??= this.#count(prefixRange(this.#danglingPrefix)) > 0;
-    if (this.#hasDangling) this.#indexChanges.set(nameWithId(this.#danglingPrefix, id), false);
-    return true;
+    if (this.#hasDangling)
+      this.#indexChanges.push({ name: nameWithId(this.#danglingPrefix, id), exists: false });
   }
 
   /** The entry's name in the index that `claimable` finds it in. */
@@ -463,7 +502,7 @@ export class ConsumerGroup {
 
   #indexForClaims(entry: PendingEntry, exists: boolean): void {
     if (this.#hasTimeIndex || entry.consumer === null)
-      this.#indexChanges.set(this.#claimName(entry), exists);
+      this.#indexChanges.push({ name: this.#claimName(entry), exists });
   }
 
   #deliveredBy(time: number): BoundedRange {
@@ -474,11 +513,12 @@ export class ConsumerGroup {
     return this.#key.rank(to) - this.#key.rank(from);
   }
 
-  #unassign({ id, consumer }: PendingEntry): void {
-    this.pendingCount--;
+  #setAssigned({ id, consumer }: PendingEntry, exists: boolean): void {
+    const change = exists ? 1 : -1;
+    this.pendingCount += change;
     if (consumer === null) return;
-    this.#indexChanges.set(nameWithId(this.#indexPrefix(consumer), id), false);
-    must(this.consumer(consumer), 'consumer').pendingCount--;
+    this.#indexChanges.push({ name: nameWithId(this.#indexPrefix(consumer), id), exists });
+    must(this.consumer(consumer), 'consumer').pendingCount += change;
   }
 
   #indexPrefix(consumer: ByteKey): ByteKey {

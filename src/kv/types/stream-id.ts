@@ -2,7 +2,8 @@
 
 import { bulk } from '../../api/reply.js';
 import { assert } from '../../common/assert.js';
-import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, getLatin1, putLatin1, toByteKey } from '../../common/bytes.js';
+import { getUint64 } from '../../common/integers.js';
 import { CommandError } from '../handler/errors.js';
 
 /** A 128-bit integer: milliseconds in the high half and a sequence number in the low half. */
@@ -20,7 +21,6 @@ const INVALID_ID = new CommandError('ERR Invalid stream ID specified as stream c
 export const streamId = (ms: bigint, sequence: bigint): StreamId => (ms << 64n) | sequence;
 export const idTime = (id: StreamId): bigint => id >> 64n;
 export const idSequence = (id: StreamId): bigint => id & MAX_SEQUENCE;
-export const formatId = (id: StreamId): Buffer => bulk(`${idTime(id)}-${idSequence(id)}`);
 
 /** Avoids a bigint for a number that a double holds exactly. */
 function readUint64(bytes: Buffer, offset: number): number | bigint {
@@ -34,32 +34,68 @@ export const idText = (bytes: Buffer, offset: number): string =>
 
 /** A `DataView` converts a bigint in one step, where the methods of `Buffer` allocate several. */
 const scratch = new DataView(new ArrayBuffer(ID_BYTES));
+const scratchBytes = new Uint8Array(scratch.buffer);
 
-export function readId(bytes: Buffer, offset = 0): StreamId {
-  for (let i = 0; i < ID_BYTES; i += 4) scratch.setInt32(i, bytes.readInt32BE(offset + i));
-  return streamId(scratch.getBigUint64(0), scratch.getBigUint64(8));
-}
-
-export function writeId(bytes: Buffer, id: StreamId, offset = 0): Buffer {
+function toScratch(id: StreamId): void {
   assert(id >= 0n && id <= MAX_ID, 'a stream ID must have 128 bits');
   scratch.setBigUint64(0, idTime(id));
   scratch.setBigUint64(8, id);
+}
+
+const fromScratch = (): StreamId => streamId(scratch.getBigUint64(0), scratch.getBigUint64(8));
+
+/** Reads one half of the ID in `scratch`. A number is formatted several times faster than a bigint. */
+function halfInScratch(offset: number): number | bigint {
+  const half = getUint64(scratchBytes, offset);
+  return Number.isSafeInteger(half) ? half : scratch.getBigUint64(offset);
+}
+
+export function formatId(id: StreamId): Buffer {
+  toScratch(id);
+  return bulk(`${halfInScratch(0)}-${halfInScratch(8)}`);
+}
+
+export function readId(bytes: Buffer, offset = 0): StreamId {
+  for (let i = 0; i < ID_BYTES; i += 4) scratch.setInt32(i, bytes.readInt32BE(offset + i));
+  return fromScratch();
+}
+
+export function writeId(bytes: Buffer, id: StreamId, offset = 0): Buffer {
+  toScratch(id);
   for (let i = 0; i < ID_BYTES; i += 4) bytes.writeInt32BE(scratch.getInt32(i), offset + i);
   return bytes;
 }
 
 /** Big-endian, so that byte order equals ID order. */
 export const encodeId = (id: StreamId): Buffer => writeId(Buffer.allocUnsafe(ID_BYTES), id);
-export const nameWithId = (prefix: ByteKey, id: StreamId): ByteKey =>
-  prefix + toByteKey(encodeId(id));
-export const idInName = (name: ByteKey): StreamId => readId(fromByteKey(name.slice(-ID_BYTES)));
+
+/** Building a name here yields a flat string, which compares faster than a concatenation. */
+const shortName = Buffer.alloc(128);
+
+export function nameWithId(prefix: ByteKey, id: StreamId): ByteKey {
+  toScratch(id);
+  if (prefix.length + ID_BYTES > shortName.length) return prefix + toByteKey(scratchBytes);
+  putLatin1(shortName, 0, prefix);
+  for (let i = 0; i < ID_BYTES; i++) shortName[prefix.length + i] = scratchBytes[i] as number;
+  return getLatin1(shortName, 0, prefix.length + ID_BYTES);
+}
+
+export function idInName(name: ByteKey): StreamId {
+  const start = name.length - ID_BYTES;
+  for (let i = 0; i < ID_BYTES; i++) scratchBytes[i] = name.charCodeAt(start + i);
+  return fromScratch();
+}
+
+/** Converts decimal digits. Going through a number is several times faster, and exact up to 15 digits. */
+const digitsToBigInt = (digits: string): bigint =>
+  BigInt(digits.length <= 15 ? Number(digits) : digits);
 
 /** Parses `ms-sequence` or `ms`. Returns null if the text is neither. */
 export function tryParseId(text: Uint8Array, defaultSequence = 0n): StreamId | null {
   const match = text.length > MAX_ID_TEXT_BYTES ? null : ID_PATTERN.exec(toByteKey(text));
   if (match === null) return null;
-  const ms = BigInt(match[1] as string);
-  const sequence = BigInt(match[2] ?? defaultSequence);
+  const ms = digitsToBigInt(match[1] as string);
+  const sequence = match[2] === undefined ? defaultSequence : digitsToBigInt(match[2]);
   return ms > MAX_SEQUENCE || sequence > MAX_SEQUENCE ? null : streamId(ms, sequence);
 }
 

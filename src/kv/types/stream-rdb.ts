@@ -3,10 +3,10 @@ import { must } from '../../common/assert.js';
 import type { Txn } from '../handler/txn.js';
 import type { RdbStreamItem } from './rdb/rdb-stream.js';
 import { Stream, type StreamEntry } from './stream.js';
-import { ConsumerGroup, mapGroupTimes } from './stream-group.js';
+import { ConsumerGroup, mapGroupTimes, type PendingEntry } from './stream-group.js';
 import type { ValueType } from './value-type.js';
 
-const LISTPACK_ITEM_STEPS = 60;
+const LISTPACK_ITEM_STEPS = 20;
 /** Entries are appended in batches that fill many leaves, but take little memory. */
 const RESTORED_BATCH_BYTES = 64 * 1024;
 
@@ -44,6 +44,11 @@ export const STREAM_TYPE: ValueType<'stream'> = {
     const fromUnix = (time: number): number => Math.min(time, 2 ** 52) - txn.wallOffsetMs;
     const stream = Stream.create(txn, key);
     let group: ConsumerGroup | null = null;
+    const pending: PendingEntry[] = [];
+    const saveGroup = (): void => {
+      group?.putPending(pending.splice(0));
+      group?.save();
+    };
     const batch: StreamEntry[] = [];
     let batchBytes = 0;
     for (const item of items) {
@@ -61,18 +66,18 @@ export const STREAM_TYPE: ValueType<'stream'> = {
         stream.save();
       } else if (item.kind === 'group') {
         const { lastDeliveredId, entriesRead = stream.entriesAddedUpTo(lastDeliveredId) } = item;
-        group?.save();
+        saveGroup();
         group = ConsumerGroup.create(stream, item.name);
         group.lastDeliveredId = lastDeliveredId;
         group.entriesRead = entriesRead;
       } else if (item.kind === 'consumer') {
         const consumer = must(group, 'group').ensureConsumer(item.name, fromUnix(item.seenAt));
         consumer.activeAt = item.activeAt === null ? null : fromUnix(item.activeAt);
-      } else if (item.kind === 'released') must(group, 'group').putPending(item);
-      else must(group, 'group').putPending({ ...item, deliveredAt: fromUnix(item.deliveredAt) });
+      } else if (item.kind === 'released') pending.push(item);
+      else pending.push({ ...item, deliveredAt: fromUnix(item.deliveredAt) });
     }
-    group?.save();
+    saveGroup();
     for (const restored of ConsumerGroup.all(stream))
-      restored.indexDangling(Array.from(restored.pendingEntries({}), ({ id }) => id));
+      restored.indexDangling(restored.pendingIds({}));
   },
 };

@@ -13,16 +13,23 @@ export type ReferencePolicy = 'KEEPREF' | 'DELREF' | 'ACKED';
 export const isReferencePolicy = (token: string): token is ReferencePolicy =>
   token === 'KEEPREF' || token === 'DELREF' || token === 'ACKED';
 
-/** Prepares the deletion of an entry, and returns whether the policy allows it. The caller saves the groups. */
-export function releaseEntry(
+/**
+ * Prepares the deletion of entries, and returns for each whether the policy allows it. The caller saves
+ * the groups.
+ */
+export function releaseEntries(
   groups: readonly ConsumerGroup[],
-  id: StreamId,
+  ids: readonly StreamId[],
   policy: ReferencePolicy,
-): boolean {
-  if (policy === 'ACKED')
-    return groups.every((group) => id <= group.lastDeliveredId && group.pendingEntry(id) === null);
-  if (policy === 'DELREF') for (const group of groups) group.acknowledge(id);
-  return true;
+): boolean[] {
+  const areAllowed = ids.map(() => true);
+  for (const group of groups) {
+    if (policy === 'DELREF') group.acknowledge(ids);
+    else if (policy === 'ACKED')
+      for (const [i, id] of ids.entries())
+        areAllowed[i] &&= id <= group.lastDeliveredId && group.pendingEntry(id) === null;
+  }
+  return areAllowed;
 }
 
 /** Completes a deletion by ID under KEEPREF. Deleting the oldest entries, as a queue does, opens no group. */
@@ -48,9 +55,9 @@ export function trimEntries(
   if (policy === 'DELREF') {
     const range = { start: stream.firstId, end: stream.idAt(count - 1) };
     for (const group of ConsumerGroup.all(stream)) {
-      const ids = Array.from(group.pendingEntries(range), ({ id }) => id);
+      const ids = group.pendingIds(range);
       // As in Redis, references to entries that were deleted earlier remain.
-      for (const id of ids.filter((id) => stream.has(id))) group.acknowledge(id);
+      group.acknowledge(ids.filter((id) => stream.has(id)));
       group.save();
     }
   }

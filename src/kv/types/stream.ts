@@ -229,13 +229,21 @@ export class Stream {
     return id >= this.lastId ? 0 : this.length - this.countBelow(id + 1n);
   }
 
-  /** Returns whether the entry existed. */
-  delete(id: StreamId): boolean {
-    if (this.key.deleteElement(nameWithId(ENTRY_PREFIX, id)) === null) return false;
-    this.length--;
-    if (id > this.maxDeletedId) this.maxDeletedId = id;
-    if (id === this.firstId) this.firstId = this.idAt(0);
-    return true;
+  /** Returns for each ID whether its entry existed. */
+  delete(ids: readonly StreamId[]): boolean[] {
+    const existed = ids.map(() => false);
+    const items = ids.map((id, index) => ({ name: nameWithId(ENTRY_PREFIX, id), id, index }));
+    let hasDeletedFirst = false;
+    this.key.updateElements(items, ({ id, index }, old) => {
+      if (old === null) return null;
+      existed[index] = true;
+      this.length--;
+      if (id > this.maxDeletedId) this.maxDeletedId = id;
+      hasDeletedFirst ||= id === this.firstId;
+      return null;
+    });
+    if (hasDeletedFirst) this.firstId = this.idAt(0);
+    return existed;
   }
 
   /** Trims the entries with `start <= index < end <= length`. */

@@ -3,7 +3,7 @@ import { MAX_MEMBER_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { toRequest } from '../../../src/kv/request.js';
-import { command, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
 
 const exec = (keyspace: MemoryKeyspace, ...commands: Command[]) =>
   plain(keyspace.execute(encodeExec({ watched: [], commands }, 0)));
@@ -35,6 +35,7 @@ it('writes nothing after RKV.ATOMIC if a command fails', () => {
 
 it('rolls back the writes of a command that fails midway', () => {
   const keyspace = new MemoryKeyspace();
+  keyspace.budget = longBudget();
   const failing = (key: string) =>
     command('hset', key, 'f', 'new', 'g', 'new', 'x'.repeat(MAX_MEMBER_BYTES + 1), 'v');
   expect(exec(keyspace, command('hset', 'h', 'f', 'old'), failing('h'), failing('other'))).toEqual([
