@@ -2,6 +2,7 @@
 import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { bulk, OK, type Reply } from '../../api/reply.js';
 import { storedBytes } from '../../storage/store/encoding/records.js';
+import { KEY_STEPS } from '../handler/budget.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Key, TYPE_NAMES } from '../handler/txn.js';
 import { arg, boundedArg, integerArg, optionToken } from '../spec/args.js';
@@ -58,6 +59,7 @@ const deleteCommand = (name: string, speed: 'fast' | 'slow', since: string): Com
   complexity: 'O(N) with N keys',
   summary: 'Deletes keys. Collections are reclaimed in the background.',
   handler(txn, args) {
+    txn.expect(args.length * KEY_STEPS);
     let deleted = 0;
     for (const keyName of args) if (deleteAndNotify(txn.key(keyName))) deleted++;
     return deleted;
@@ -72,7 +74,10 @@ const existsCommand = (name: string, since: string): CommandSpec => ({
   since,
   complexity: 'O(N) with N keys',
   summary: 'Counts how many of the given keys exist.',
-  handler: (txn, args) => args.filter((keyName) => txn.key(keyName).exists).length,
+  handler(txn, args) {
+    txn.expect(args.length * KEY_STEPS);
+    return args.filter((keyName) => txn.key(keyName).exists).length;
+  },
 });
 
 const objectCommand = (

@@ -7,6 +7,7 @@ import { formatInteger, INT64_MIN, parseInteger, parseSafeInteger } from '../../
 import type { EpochMs } from '../../common/time.js';
 import { xxh3Hash64 } from '../../common/xxhash.js';
 import { LONG_DOUBLE_ZERO } from '../encodings/long-double.js';
+import { KEY_STEPS, WRITE_STEPS } from '../handler/budget.js';
 import { mapToReplies } from '../handler/bulk.js';
 import {
   CommandError,
@@ -44,6 +45,7 @@ function patchString(key: Key, offset: number, bytes: Uint8Array): void {
 }
 
 function setPairs(txn: Txn, args: Args): void {
+  txn.expect((args.length / 2) * (KEY_STEPS + WRITE_STEPS));
   for (let i = 0; i < args.length; i += 2)
     setAndNotify(txn.key(arg(args, i)), arg(args, i + 1), null);
 }
@@ -401,15 +403,19 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(N) with N keys',
     summary: 'Returns the values of several keys.',
-    handler: (txn, args) =>
-      txn.replyStream?.items(args, (name) => {
-        const key = txn.key(name);
-        return [key.type === STRING ? key.takeValue() : null];
-      }) ??
-      mapToReplies(txn, args, (name) => {
-        const key = txn.key(name);
-        return key.type === STRING ? key.value() : null;
-      }),
+    handler(txn, args) {
+      txn.expect(args.length * KEY_STEPS);
+      return (
+        txn.replyStream?.items(args, (name) => {
+          const key = txn.key(name);
+          return [key.type === STRING ? key.takeValue() : null];
+        }) ??
+        mapToReplies(txn, args, (name) => {
+          const key = txn.key(name);
+          return key.type === STRING ? key.value() : null;
+        })
+      );
+    },
   },
   {
     name: 'mset',

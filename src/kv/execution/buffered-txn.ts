@@ -468,6 +468,10 @@ export class BufferedTxn implements Txn, KeyOwner {
     if (this.steps > this.#maxSteps) this.#extendBudget();
   }
 
+  expect(steps: number): void {
+    if (this.#budget.isFixed && this.steps + steps > this.#maxSteps) this.charge(steps);
+  }
+
   #extendBudget(): void {
     if (this.steps > this.#companionStepLimit) throw COMPANION_LEFT_OUT;
     this.#maxSteps = Math.min(this.#budget.extend(this.steps), this.#companionStepLimit);

@@ -12,6 +12,8 @@ import type { ReplyStream } from './reply-stream.js';
 export interface Budget {
   /** `extend` is first called after this many steps. */
   readonly steps: number;
+  /** Set if `extend` always throws. */
+  readonly isFixed?: true;
   /** Limit on the size of the reply, and on the strings that the run keeps in memory. */
   readonly bytes: number;
   /** See `Txn.replyStream`. */
@@ -41,6 +43,7 @@ function overBudget(): never {
 /** The budget of a run on the event loop. */
 export const shortBudget = (steps = SHORT_STEPS): Budget => ({
   steps,
+  isFixed: true,
   bytes: MAX_REPLY_BYTES,
   extend: overBudget,
   onTooManyBytes: overBudget,

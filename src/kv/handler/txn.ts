@@ -116,6 +116,14 @@ export interface Txn {
   charge(steps: number): void;
 
   /**
+   * Announces work without charging it, so that a command which will be long leaves the event loop at once.
+   *
+   * @param steps - A lower bound on what the command is about to be charged, unless it fails. An estimate
+   *   that is too high would send a cheap command to a worker.
+   */
+  expect(steps: number): void;
+
+  /**
    * Call before building a reply or a value of this many bytes. Ends the run if that is too large.
    *
    * @param newBytes - The part that is about to be allocated at once, which a worker reserves first.
