@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build } from 'esbuild';
+import { type BuildOptions, build } from 'esbuild';
 import { FAST_COMMANDS } from '../../src/cli/fast-commands.js';
 import { listFiles, ROOT } from '../lib/paths.js';
 
@@ -34,6 +34,22 @@ const COMMONJS_SHIM = [
   'const __dirname = import.meta.dirname;',
 ].join('\n');
 
+const ESM_OPTIONS = {
+  absWorkingDir: ROOT,
+  outbase: ROOT,
+  outdir: 'dist',
+  bundle: true,
+  format: 'esm',
+  platform: 'node',
+  target: 'node20',
+  sourcemap: true,
+  sourcesContent: false,
+  metafile: true,
+  banner: { js: COMMONJS_SHIM },
+  external: [...NATIVE_PACKAGES, ...UNUSED_PACKAGES, ...OPTIONAL_PACKAGES],
+  logLevel: 'warning',
+} satisfies BuildOptions;
+
 const COMMONJS_OPTIONS = {
   absWorkingDir: ROOT,
   bundle: true,
@@ -62,30 +78,18 @@ const COMMONJS_OPTIONS = {
 export async function bundleCli(): Promise<void> {
   const commands = listFiles(join(ROOT, 'commands')).filter((path) => path.endsWith('.ts'));
   rmSync(join(ROOT, 'dist/chunks'), { recursive: true, force: true });
-  const { metafile } = await build({
-    absWorkingDir: ROOT,
-    entryPoints: [
-      ...commands,
-      'src/cli/main.ts',
-      'src/cli/help.ts',
-      'src/cluster/txn/long/worker-main.ts',
-    ],
-    outbase: ROOT,
-    outdir: 'dist',
-    bundle: true,
-    splitting: true,
-    chunkNames: 'chunks/[name]-[hash]',
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    sourcemap: true,
-    sourcesContent: false,
-    metafile: true,
-    banner: { js: COMMONJS_SHIM },
-    external: [...NATIVE_PACKAGES, ...UNUSED_PACKAGES, ...OPTIONAL_PACKAGES],
-    logLevel: 'warning',
-  });
-  writeLicenses('dist/chunks', Object.keys(metafile.inputs));
+  const bundles = await Promise.all([
+    build({
+      ...ESM_OPTIONS,
+      entryPoints: [...commands, 'src/cli/main.ts', 'src/cli/help.ts'],
+      splitting: true,
+      chunkNames: 'chunks/[name]-[hash]',
+    }),
+    // A command waits while its worker starts, and one file loads faster than dozens of shared chunks.
+    build({ ...ESM_OPTIONS, entryPoints: ['src/cluster/txn/long/worker-main.ts'] }),
+  ]);
+  const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  writeLicenses('dist/chunks', inputs);
 }
 
 /**

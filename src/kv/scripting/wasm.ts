@@ -116,10 +116,24 @@ export function verify(isPlausible: boolean): asserts isPlausible {
   if (!isPlausible) throw new Error("the interpreter's memory is corrupt");
 }
 
-let modules: { readonly lua: object; readonly adapter: object } | null = null;
+/** Compiled WebAssembly modules, which threads can share. */
+export interface LuaModules {
+  readonly lua: object;
+  readonly adapter: object;
+}
+
+let modules: LuaModules | null = null;
+
+/** Null until this thread has run a script. */
+export const compiledLuaModules = (): LuaModules | null => modules;
+
+/** Saves this thread from instrumenting and compiling what another thread already has. */
+export function adoptLuaModules(compiled: LuaModules | null): void {
+  modules ??= compiled;
+}
 
 /** Compiles on first use, so a node that runs no scripts pays nothing. */
-function compileModules(): NonNullable<typeof modules> {
+function compileModules(): LuaModules {
   if (modules !== null) return modules;
   const binary = readFileSync(
     createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'),

@@ -11,12 +11,20 @@ import { readValue, writeValue } from '../../../kv/entry/value.js';
 import type { Execution } from '../../../kv/execution/execute.js';
 import type { Growth } from '../../../kv/growth.js';
 import type { NewChunk } from '../../../kv/operation.js';
+import type { LuaModules } from '../../../kv/scripting/wasm.js';
 import type { Fetch, Fetched, SourceSettings } from '../remote-source.js';
 
 /** What every task has reserved when it starts: a new thread, with room for a modest command. */
 export const MIN_WORKER_BYTES = 40 * 1024 * 1024;
 /** The memory of a decoded argument or reply item, apart from its bytes. */
 export const ITEM_HEAP_BYTES = 112;
+
+/** What a worker thread starts with. */
+export interface WorkerData {
+  /** Counts the messages to the worker, which sleeps on it. */
+  readonly signal: Int32Array;
+  readonly luaModules: LuaModules | null;
+}
 
 /** One attempt at a request. */
 export interface WorkerTask extends SourceSettings {

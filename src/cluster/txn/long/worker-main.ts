@@ -8,11 +8,13 @@ import {
   receiveMessageOnPort,
   workerData,
 } from 'node:worker_threads';
+import { adoptLuaModules } from '../../../kv/scripting/wasm.js';
 import {
   type Answer,
   type Call,
   decodeMessage,
   encodeMessage,
+  type WorkerData,
   type WorkerTask,
 } from './protocol.js';
 import { taskRunner } from './task-runner.js';
@@ -33,7 +35,7 @@ const DEFAULT_SLAB_BYTES = Buffer.poolSize;
 
 let limitBytes = Infinity;
 const port = parentPort as MessagePort;
-const signal = workerData as Int32Array;
+const { signal, luaModules } = workerData as WorkerData;
 
 function receive<Message extends WorkerTask | Answer>(): Message {
   for (;;) {
@@ -71,6 +73,10 @@ try {
 } catch {
   // A sandbox may forbid the system call.
 }
+
+// As in the main thread: V8 inlines a plain value, but calls Node's accessor at every use.
+Object.defineProperty(globalThis, 'Buffer', { value: Buffer, writable: true });
+adoptLuaModules(luaModules);
 
 const runTask = taskRunner({ callBlocking, usedBytes, collectGarbage });
 for (;;) {

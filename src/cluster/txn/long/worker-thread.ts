@@ -3,12 +3,14 @@
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { PACKAGE_ROOT } from '../../../config/release.js';
+import { compiledLuaModules } from '../../../kv/scripting/wasm.js';
 import {
   type Answer,
   type Call,
   type CommandWorker,
   decodeMessage,
   encodeMessage,
+  type WorkerData,
   type WorkerTask,
 } from './protocol.js';
 
@@ -21,7 +23,6 @@ export class WorkerThread implements CommandWorker {
   usedBytes = 0;
   readonly #exited: Promise<void>;
   readonly #worker: Worker;
-  /** Counts the messages to the worker, which sleeps on it. */
   readonly #signal = new Int32Array(new SharedArrayBuffer(4));
   #task: {
     readonly serve: (call: Call) => Promise<Answer>;
@@ -34,7 +35,7 @@ export class WorkerThread implements CommandWorker {
     setFlagsFromString('--max-semi-space-size=0');
     // This module is bundled, so its own location says nothing about the worker's.
     this.#worker = new Worker(new URL('dist/src/cluster/txn/long/worker-main.js', PACKAGE_ROOT), {
-      workerData: this.#signal,
+      workerData: { signal: this.#signal, luaModules: compiledLuaModules() } satisfies WorkerData,
       execArgv: [],
       resourceLimits: {
         // Only a backstop. The worker checks its memory, because V8 may abort the process at this limit.
