@@ -21,6 +21,8 @@ export const INLINE_VALUE_BYTES = 16 * 1024;
 /** Nothing more is added to a reply of this size. */
 const FULL_REPLY_BYTES = 2 * 1024 * 1024;
 
+const NO_PAGES: PageProbe = () => null;
+
 const MISSING = {
   type: NONE,
   revision: 0 as Revision,
@@ -36,13 +38,14 @@ export const fitsReadAhead = (ref: PageRef, readAheadBytes: number): boolean =>
 
 /** Reads the items of one operation. Interrupts the source's run if data must be loaded first. */
 export function readItems(source: ShardSource, items: readonly ReadItem[]): ReadItemResult[] {
-  source.keysToLoad = items.map(({ bucket, key }) => fromKeyId(bucket, key));
+  const refs = items.map(({ bucket, key }) => fromKeyId(bucket, key));
+  source.keysToLoad = refs;
   const reads = new RemoteReads(source);
   if (items.every(({ pages }) => pages === undefined))
-    return items.map((item) => reads.read(item, () => null));
+    return items.map((item, i) => reads.read(refs[i] as KeyRef, item, NO_PAGES));
   let results: ReadItemResult[] = [];
   source.requirePages((probe) => {
-    results = items.map((item) => reads.read(item, probe));
+    results = items.map((item, i) => reads.read(refs[i] as KeyRef, item, probe));
   });
   return results;
 }
@@ -67,9 +70,12 @@ class RemoteReads {
     return { type, revision, expiresAt, size, tree, value, absence };
   }
 
-  read({ bucket, key, maxValueBytes, pages: request }: ReadItem, probe: PageProbe): ReadItemResult {
+  read(
+    ref: KeyRef,
+    { bucket, maxValueBytes, pages: request }: ReadItem,
+    probe: PageProbe,
+  ): ReadItemResult {
     const source = this.#source;
-    const ref = fromKeyId(bucket, key);
     const snapshot = this.snapshot(ref, maxValueBytes);
     const pages: ReadItemResult['pages'][number][] = [];
     if (snapshot.tree === null || request?.revision !== snapshot.revision)

@@ -95,27 +95,28 @@ export function* toChunks(
     if (mutation.kind === 'tree' && mutation.base !== null && toKeyId(mutation.base) !== id)
       targets.set(toKeyId(mutation.base), id);
   }
-  const byBucket: KeyId[][] = [];
+  const byBucket: { id: KeyId; mutation: Mutation | undefined }[][] = [];
   let lockedWrites = 0;
   for (const { id, bucket } of keys) {
-    if (byKey.has(id)) lockedWrites++;
+    const mutation = byKey.get(id);
+    if (mutation !== undefined) lockedWrites++;
     byBucket[bucket] ??= [];
-    byBucket[bucket].push(id);
+    byBucket[bucket].push({ id, mutation });
   }
   // The chunks are built from the keys, so any other write would be left out.
   assert(lockedWrites === mutations.length, 'each write must have a locked key of its own');
   const done = new NameSet();
-  for (const [bucket, ids] of byBucket.entries()) {
+  for (const [bucket, locked] of byBucket.entries()) {
     const builder = new ChunkBuilder(bucket, revision, chunkEdits);
-    for (const id of ids ?? []) {
+    for (const { id, mutation } of locked ?? []) {
       if (done.size > 0 && done.has(id)) continue;
       const related = renameChain(id, byKey, targets);
-      if (related.length === 1) yield* addKey(builder, id, byKey.get(id));
-      else {
+      if (related.length > 1) {
         for (const each of related) done.add(each);
         const renames = related.map((each) => byKey.get(each) as Mutation);
         yield* addRenames(builder, renames);
-      }
+      } else if (mutation?.kind === 'tree') yield* addTree(builder, id, mutation);
+      else builder.add(id, mutation);
       if (builder.isFull) yield* builder.take();
     }
     yield* builder.take();
@@ -140,7 +141,7 @@ function renameChain(id: KeyId, byKey: NameMap<Mutation>, targets: NameMap<KeyId
  * next. Edits to the renamed collections follow in later chunks.
  */
 function* addRenames(builder: ChunkBuilder, mutations: readonly Mutation[]): Generator<NewChunk> {
-  const rest: Mutation[] = [];
+  const rest: TreeMutation[] = [];
   for (const mutation of mutations) {
     const { ref } = mutation;
     if (mutation.kind === 'tree' && mutation.edits.length > 0) {
@@ -150,17 +151,13 @@ function* addRenames(builder: ChunkBuilder, mutations: readonly Mutation[]): Gen
   }
   if (rest.length > 0) yield* builder.take();
   for (const mutation of rest) {
-    yield* addKey(builder, toKeyId(mutation.ref), mutation);
+    yield* addTree(builder, toKeyId(mutation.ref), mutation);
     if (builder.isFull) yield* builder.take();
   }
 }
 
 /** Adds a key's lock and write, and yields each chunk that its edits fill. */
-function* addKey(builder: ChunkBuilder, id: KeyId, mutation?: Mutation): Generator<NewChunk> {
-  if (mutation?.kind !== 'tree') {
-    builder.add(id, mutation);
-    return;
-  }
+function* addTree(builder: ChunkBuilder, id: KeyId, mutation: TreeMutation): Generator<NewChunk> {
   // A string of up to `MAX_VALUE_BYTES` stays in one chunk if possible. A scan that has already
   // checked for locks could otherwise return it half written.
   const isDivisible = (mutation.stringLength ?? Infinity) > MAX_VALUE_BYTES;

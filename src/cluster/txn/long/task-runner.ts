@@ -45,7 +45,7 @@ import { type Budget, OVER_BUDGET } from '../../../kv/handler/budget.js';
 import { ReplyStream, STREAMED } from '../../../kv/handler/reply-stream.js';
 import { declaredLocks } from '../../../kv/locks/declared-locks.js';
 import type { NewChunk } from '../../../kv/operation.js';
-import type { Request } from '../../../kv/request.js';
+import { isBlindWrite, type Request } from '../../../kv/request.js';
 import { type Page, pageMemory } from '../../../storage/tree/page.js';
 import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';
@@ -107,6 +107,14 @@ const TOO_MANY_RENAMES = errorReply(
   `ERR a chain of keys that are renamed to each other is limited to ${MAX_CHUNK_BYTES / 1024 ** 2} MiB of names; nothing was written`,
 );
 
+/** Holds for MSET, DEL and EXISTS. It is only a hint, since a value that is read after all is fetched then. */
+function ignoresValues(request: Request): boolean {
+  if (request.kind !== 'command' || request.keyIndexes.length < 2) return false;
+  const { flags, otherKeyFlags } = request.spec.keys ?? {};
+  if (otherKeyFlags !== undefined) return false;
+  return isBlindWrite(request) || (!request.isWrite && flags?.includes('ACCESS') === false);
+}
+
 /** Returns a function that runs a task until it has completed, or the main thread has ended it. */
 export function taskRunner(thread: Thread): (task: WorkerTask) => void {
   /** The last task's request, and the source that knows which keys it has opened. */
@@ -124,7 +132,8 @@ export function taskRunner(thread: Thread): (task: WorkerTask) => void {
     const footprint = { keys, queries: queries.slice(-MAX_RANGES) };
     // The first fetch locks the keys and the queries' ranges. The others would read the queries'
     // results, and are dropped because the handler may not repeat those queries.
-    const lockFetches = running.source.firstFetches(footprint, INLINE_VALUE_BYTES).slice(0, 1);
+    const valueBytes = ignoresValues(request) ? 0 : INLINE_VALUE_BYTES;
+    const lockFetches = running.source.firstFetches(footprint, valueBytes).slice(0, 1);
     const execution = running.execute(request, lockFetches);
     if (execution !== null) running.sendOutput(execution);
   };
