@@ -55,6 +55,17 @@ export const LONG_COMMAND_MUTANTS: readonly Mutant[] = [
     'table.#addChunk(decode(CHUNK, value));',
     'continue;',
   ),
+  {
+    name: "long commands: a follower applies a chunk's batch without its data",
+    edits: [
+      {
+        file: 'src/kv/locks/chunk-data.ts',
+        find: 'return withData(write, mutation);',
+        replace: 'return write;',
+      },
+    ],
+    caughtBy: [{ test: 'test/kv/locks/chunk-data.test.ts' }],
+  },
   mutant(
     'the record of an applied chunk is kept',
     LOCK_TABLE,

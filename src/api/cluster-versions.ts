@@ -51,6 +51,9 @@ export const KEY_SET_CLUSTER_VERSION = 15;
  */
 export const PEER_AUTH_CLUSTER_VERSION = 15;
 
+/** Write batches that omit the data which a long command's chunk has logged. */
+export const CHUNK_DATA_CLUSTER_VERSION = 15;
+
 /** Restore markers whose `importPhase` is `copying`. */
 export const IMPORT_COPY_CLUSTER_VERSION = 15;
 

@@ -207,6 +207,8 @@ export type Operation =
       readonly kind: 'resolve';
       readonly id: string;
       readonly isCommit: boolean;
+      /** Whether a client waits for it. Otherwise its entry may wait to share a round with others. */
+      readonly isAwaited?: true | undefined;
       readonly items: readonly WeightedItem[];
     }
   /** Reports whether the items are prepared. If not, they never will be. */

@@ -31,6 +31,7 @@ import { decodeConfig, decodeEntry } from './entry/codec.js';
 import type { EntryPayload, WriteBatch } from './entry/types.js';
 import { KeySetChanges } from './key-set.js';
 import { prefetchBatches } from './loading/prefetch.js';
+import { omitsChunkData, warmChunkData, withChunkData } from './locks/chunk-data.js';
 import { LockTable } from './locks/lock-table.js';
 import type { ShardWork } from './operation.js';
 import { Reader } from './reads/reader.js';
@@ -156,9 +157,17 @@ export class StateMachine implements AppliedState {
   prefetch(entry: CommittedEntry, findCommitted?: FindEntry): Promise<void> | undefined {
     const payload = this.#decodeAhead(entry);
     if (payload?.kind !== 'writes') return undefined;
-    return prefetchBatches(this, payload.batches, () =>
-      this.#batchesAfter(entry.index, findCommitted),
-    );
+    const following = () => this.#batchesAfter(entry.index, findCommitted);
+    if (!payload.batches.some(omitsChunkData))
+      return prefetchBatches(this, payload.batches, following);
+    // The chunks have the edits, and so say which pages to load.
+    const complete = (): Promise<void> | undefined => {
+      if (this.state.detached) return undefined;
+      const batches = withChunkData(this.state, payload.batches);
+      this.#prefetched.set(entry.index, { ...payload, batches });
+      return prefetchBatches(this, batches, following);
+    };
+    return warmChunkData(this.state, payload.batches)?.then(complete) ?? complete();
   }
 
   #decodeAhead(entry: CommittedEntry): EntryPayload | null {
@@ -221,7 +230,10 @@ export class StateMachine implements AppliedState {
     switch (payload.kind) {
       case 'writes': {
         assert(payload.timestamp === this.clusterTime, 'writes must not be evaluated in the past');
-        const { batches, expiredKeys } = applyBatches(this, payload.batches);
+        const { batches, expiredKeys } = applyBatches(
+          this,
+          withChunkData(this.state, payload.batches),
+        );
         if (this.#options.expiry !== undefined) this.#options.expiry.keys += expiredKeys;
         this.expiringWrites += countExpiringWrites(batches);
         return { payload: { ...payload, batches } };

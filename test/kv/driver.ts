@@ -92,6 +92,7 @@ let evaluatorCount = 0;
 /** Requests that reach a leader together. */
 export interface WriteStep {
   readonly time: number;
+  readonly clusterVersion?: number;
   readonly writes: readonly {
     readonly command: Command | ShardWork;
     readonly requestId: RequestId | null;
@@ -101,7 +102,7 @@ export interface WriteStep {
 /** Evaluates writes into the payload of one entry. Those after a barrier are left out. */
 export async function evaluateStep(
   machine: StateMachine,
-  { time, writes }: WriteStep,
+  { time, clusterVersion = 0, writes }: WriteStep,
   evaluator = new Evaluator(machine, `leader${evaluatorCount++}`),
 ) {
   const now = at(Math.max(time, machine.clusterTime));
@@ -113,6 +114,7 @@ export async function evaluateStep(
     const evaluation = evaluator.evaluate(requests[outcomes.length]!, {
       now,
       wallOffsetMs: 0,
+      clusterVersion,
     });
     if (evaluation.kind === 'loading') {
       loads++;
@@ -142,6 +144,7 @@ export class Driver {
   readonly evaluator: Evaluator;
   time: number;
   term = 1 as Term;
+  clusterVersion = 0;
   readonly #options: DriverOptions;
   readonly #kill: () => Promise<void>;
   #sequence = 0;
@@ -222,8 +225,8 @@ export class Driver {
 
   /** Evaluates a write without applying it. Proposals must be committed in order. */
   async propose(request: Command | ShardWork, requestId = this.nextRequestId()) {
-    const { time } = this;
-    const step = { time, writes: [{ command: request, requestId }] };
+    const { time, clusterVersion } = this;
+    const step = { time, clusterVersion, writes: [{ command: request, requestId }] };
     const { payload, outcomes, loads } = await evaluateStep(this.machine, step, this.evaluator);
     const commit = async (): Promise<void> => {
       // A leader applies the payload that it evaluated. A follower, like `apply`, decodes it.

@@ -23,6 +23,11 @@ export const RENEWAL_MS = LONG_TXN_LEASE_MS / 8;
 export const LONG_OPERATION_TIMEOUT_MS = LONG_TXN_LEASE_MS;
 /** Time allowed for staging a long command's chunks, after its time limit. */
 export const STAGING_MS = 60_000;
+/**
+ * How many resolves a long command keeps in flight. The leader then evaluates one while
+ * another is replicated. Every further one would add to the wait of other writes to the shard.
+ */
+export const RESOLVES_IN_FLIGHT = 2;
 /** Timeout of a resolve, inquire or forget. Recovery repeats the ones that fail. */
 export const RESOLVE_TIMEOUT_MS = TXN_LEASE_MS;
 /** How often a leader looks for abandoned transactions. */

@@ -18,6 +18,7 @@ import {
   FORGET_DELAY_MS,
   MARKER_GRACE_MS,
   RESOLVE_TIMEOUT_MS,
+  RESOLVES_IN_FLIGHT,
   SWEEP_INTERVAL_MS,
 } from './limits.js';
 
@@ -56,7 +57,7 @@ export class Resolver {
    *
    * @param participants - Must be complete. The markers are deleted next, and recovery would then
    *   abort an intent that was left out.
-   * @param progress - Where the applied chunks are counted.
+   * @param progress - Set for a long command, whose client waits for this. Counts the applied chunks.
    * @returns Whether every shard has applied the writes.
    */
   async commit(
@@ -69,7 +70,9 @@ export class Resolver {
     if (this.#forgetting && clock.monotonic() - this.#forgetting.since >= FORGET_DELAY_MS.min)
       this.#forget();
     const items = participants.map(({ bucket, weight = 1 }) => ({ bucket, weight }));
-    const buckets = await this.#resolve(id, true, items, progress);
+    const buckets = await (progress === undefined
+      ? this.#resolve(id, true, items)
+      : this.#commitChunks(id, items, progress));
     if (buckets === null) return false;
     this.#forgetting ??= {
       since: clock.monotonic(),
@@ -84,6 +87,25 @@ export class Resolver {
     return (await this.#resolve(id, false, toItems(buckets))) !== null;
   }
 
+  /**
+   * Runs several loops of resolves at once. A resolve names no chunk, but takes the next ones in the leader's
+   * proposed state, so the loops share the work. The success of any one loop proves the whole commit:
+   *
+   * 1. The loops A and B each send a resolve for the last chunk. A's takes it, and its answer is lost.
+   * 2. B's finds no chunk, and ends the intent. Its entry follows A's in the log.
+   * 3. B's answer is sent once its entry has been applied, and so A's has been too.
+   */
+  async #commitChunks(
+    id: string,
+    participants: readonly WeightedItem[],
+    progress: { appliedChunks: number },
+  ): Promise<number[] | null> {
+    const loops = Array.from({ length: RESOLVES_IN_FLIGHT }, () =>
+      this.#resolve(id, true, participants, progress),
+    );
+    return (await Promise.all(loops)).find((buckets) => buckets !== null) ?? null;
+  }
+
   /** Sends resolves until no chunk is left. Returns a bucket of each shard, or null if one failed. */
   async #resolve(
     id: string,
@@ -95,7 +117,7 @@ export class Resolver {
     for (let items = participants; items.length > 0; ) {
       const unfinished: WeightedItem[] = [];
       const sent = this.#operations.send(
-        { kind: 'resolve', id, isCommit, items },
+        { kind: 'resolve', id, isCommit, isAwaited: progress && true, items },
         {
           deadline: this.#deadline(),
           onResult: (result, own) => {

@@ -7,7 +7,7 @@
 import { fromRecorded, type Result, replyBytes, toRecorded } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import { ByteWriter } from '../../common/byte-codec.js';
-import { type ByteKey, fromByteKey, type Patch } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { type EpochMs, epochMs } from '../../common/time.js';
 import { type Revision, revision } from '../../shard/ids.js';
 import { keyBucket } from '../../shard/slot.js';
@@ -16,7 +16,6 @@ import {
   bytes,
   constant,
   decode,
-  flag,
   layout,
   list,
   nullable,
@@ -25,12 +24,15 @@ import {
   struct,
   text,
   uint,
-  union,
 } from '../../storage/layout.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import type { TreeEdit } from '../../storage/tree/tree.js';
-import { readEdit, writeEdits } from './edits.js';
-import { type FlushTarget, type Mutation, mutationBytes } from './mutation.js';
+import {
+  type FlushTarget,
+  type Mutation,
+  mutationBytes,
+  readMutation,
+  writeMutation,
+} from './mutation.js';
 import { readRecorded, writeReply } from './reply.js';
 import { readRequestId, writeRequestId } from './request-ids.js';
 
@@ -123,6 +125,8 @@ export interface Chunk extends Omit<LockScope, 'flushes'> {
   readonly writes: Uint8Array;
 }
 
+export type ChunkId = Pick<Chunk, 'id' | 'sequence'>;
+
 /** What a lock table keeps of a chunk. Its writes stay on disk; see `readStagedWrites`. */
 export type ChunkLock = Omit<Chunk, 'writes'>;
 
@@ -175,27 +179,15 @@ export function intentBytes(intent: Intent): number {
   return size;
 }
 
-const ref = struct<KeyRef>({ bucket: byte, database: byte, key: text });
-const time = nullable(uint(epochMs));
-
-/** Strings are written whole, not as patches. The order of kinds and fields is persisted. */
-const MUTATION = union<Mutation, 'kind'>('kind', {
-  delete: { ref, expiredRevision: optional(uint(revision)) },
-  string: { ref, expiresAt: time, value: bytes, patches: constant<readonly Patch[] | null>(null) },
-  tree: {
-    ref,
-    expiresAt: time,
-    header: bytes,
-    type: byte,
-    nextElementExpiry: time,
-    stringLength: nullable(uint()),
-    isPartial: optional(flag),
-    base: nullable(ref),
-    edits: layout(writeEdits, (reader): readonly TreeEdit[] => reader.list(readEdit)),
-  },
-});
-
-const WRITES = list(struct<IntentWrite>({ revision: uint(revision), mutation: MUTATION }));
+const WRITES = list(
+  layout<IntentWrite>(
+    (out, write) => {
+      out.varint(write.revision);
+      writeMutation(out, write.mutation);
+    },
+    (reader) => ({ revision: revision(reader.varint()), mutation: readMutation(reader) }),
+  ),
+);
 
 const scratch = new ByteWriter();
 

@@ -1,12 +1,14 @@
 /** What a transaction changes, before its shard turns that into a write batch. Intents log this form. */
 
+import type { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import type { Patch } from '../../common/bytes.js';
-import type { EpochMs } from '../../common/time.js';
-import type { Revision } from '../../shard/ids.js';
+import { type EpochMs, epochMs } from '../../common/time.js';
+import { type Revision, revision } from '../../shard/ids.js';
+import { flag, oneOf, optional } from '../../storage/layout.js';
 import { matchesDatabase } from '../../storage/store/counters.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
-import { editBytes, patchBytes } from './edits.js';
+import { editBytes, patchBytes, readEdit, writeEdits } from './edits.js';
 
 /** The database that a flush empties, or null for all user databases. */
 export type FlushTarget = number | null;
@@ -62,4 +64,67 @@ export function mutationBytes(mutation: Mutation): number {
     return bytes + mutation.value.length + patchBytes(mutation.patches);
   const { header, base, edits } = mutation;
   return bytes + TREE_OVERHEAD_BYTES + header.length + (base?.key.length ?? 0) + editBytes(edits);
+}
+
+/** The order of the kinds is persisted. */
+const KIND = oneOf<Mutation['kind']>('kind', ['delete', 'string', 'tree']);
+const OPTIONAL_FLAG = optional(flag);
+
+function writeRef(out: ByteWriter, { bucket, database, key }: KeyRef): void {
+  out.byte(bucket);
+  out.byte(database);
+  out.text(key);
+}
+
+const readRef = (reader: ByteReader): KeyRef => ({
+  bucket: reader.byte(),
+  database: reader.byte(),
+  key: reader.text(),
+});
+
+export const readTime = (reader: ByteReader): EpochMs | null =>
+  reader.flag() ? epochMs(reader.varint()) : null;
+
+/** Writes a string whole, without its patches. Not a declared layout, because it runs for every key. */
+export function writeMutation(out: ByteWriter, mutation: Mutation): void {
+  KIND.write(out, mutation.kind);
+  writeRef(out, mutation.ref);
+  if (mutation.kind === 'delete') {
+    out.optionalVarint(mutation.expiredRevision ?? null);
+    return;
+  }
+  out.optionalVarint(mutation.expiresAt);
+  if (mutation.kind === 'string') {
+    out.bytes(mutation.value);
+    return;
+  }
+  out.bytes(mutation.header);
+  out.byte(mutation.type);
+  out.optionalVarint(mutation.nextElementExpiry);
+  out.optionalVarint(mutation.stringLength);
+  OPTIONAL_FLAG.write(out, mutation.isPartial);
+  out.flag(mutation.base !== null);
+  if (mutation.base !== null) writeRef(out, mutation.base);
+  writeEdits(out, mutation.edits);
+}
+
+export function readMutation(reader: ByteReader): Mutation {
+  const kind = KIND.read(reader);
+  const ref = readRef(reader);
+  if (kind === 'delete')
+    return { kind, ref, expiredRevision: reader.flag() ? revision(reader.varint()) : undefined };
+  const expiresAt = readTime(reader);
+  if (kind === 'string') return { kind, ref, expiresAt, value: reader.bytes(), patches: null };
+  return {
+    kind,
+    ref,
+    expiresAt,
+    header: reader.bytes(),
+    type: reader.byte(),
+    nextElementExpiry: readTime(reader),
+    stringLength: reader.optionalVarint(),
+    isPartial: OPTIONAL_FLAG.read(reader),
+    base: reader.flag() ? readRef(reader) : null,
+    edits: reader.list(readEdit),
+  };
 }

@@ -11,7 +11,7 @@ import type { CommitMergeRequest, MergeStepRequest } from '../../shard/merge.js'
 import type { SplitRequest } from '../../shard/split.js';
 import type { KeyMeta, KeyRef, TreeStats } from '../../storage/store/types.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
-import type { Chunk, Intent } from './intent.js';
+import type { Chunk, ChunkId, Intent } from './intent.js';
 
 /** The new state of one key. */
 export interface KeyWrite extends KeyRef {
@@ -126,6 +126,11 @@ export interface WriteBatch {
    * are not logged again. They are `omitted` in a decoded batch, until `IntentData` completes it.
    */
   readonly intentData?: 'included' | 'omitted' | undefined;
+  /**
+   * Likewise for a batch that applies a long command's chunk: the writes are those of the chunk, in the
+   * same order. Their strings and tree edits are `omitted` until `withChunkData` completes the batch.
+   */
+  readonly chunk?: (ChunkId & { readonly data: 'included' | 'omitted' }) | undefined;
 }
 
 export type EntryPayload =

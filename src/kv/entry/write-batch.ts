@@ -3,7 +3,7 @@
 import { replyBytes } from '../../api/reply.js';
 import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { EMPTY_BYTES, type Patch } from '../../common/bytes.js';
-import { type EpochMs, epochMs } from '../../common/time.js';
+import { epochMs } from '../../common/time.js';
 import { revision } from '../../shard/ids.js';
 import {
   byte,
@@ -22,7 +22,8 @@ import {
 import { TREE_ID_BYTES } from '../../storage/store/encoding/keys.js';
 import type { KeyMeta, KeyRef } from '../../storage/store/types.js';
 import { editBytes, patchBytes, readEdit, writeEdits } from './edits.js';
-import { CHUNK, chunkBytes, INTENT, intentBytes } from './intent.js';
+import { CHUNK, type ChunkId, chunkBytes, INTENT, intentBytes } from './intent.js';
+import { readTime } from './mutation.js';
 import { readRecorded, writeReply } from './reply.js';
 import { readRequestId, writeRequestId } from './request-ids.js';
 import type {
@@ -43,6 +44,7 @@ const HAS_EXTRA = 2;
 const HAS_WATCH = 4;
 const OMITS_INTENT_DATA = 8;
 const HAS_FLUSH_ID = 16;
+const OMITS_CHUNK_DATA = 32;
 
 // Flags of a key write.
 const PATCHED = 1;
@@ -87,16 +89,18 @@ const LOCK_CHANGE = union<LockChange, 'kind'>('kind', {
 
 const EXTRA = struct<ExtraEffects>({ keyRevision: uint(revision), changes: list(LOCK_CHANGE) });
 
+const CHUNK_ID = struct<ChunkId>({ id: text, sequence: uint() });
+
 const WATCH = struct<WatchRegistration>({
   expiresAt: uint(epochMs),
   selectors: list(text),
   user: optional(text),
 });
 
-/** Returns an upper bound on the encoded size of a batch. */
+/** Returns an upper bound on the encoded size of a batch. It includes any data that the encoding omits. */
 export function batchBytes(batch: WriteBatch): number {
-  const { replies, writes, clears, flushId, extra, watch } = batch;
-  let size = 64 + 4 * clears.length + (flushId?.length ?? 0);
+  const { replies, writes, clears, flushId, extra, watch, chunk } = batch;
+  let size = 64 + 4 * clears.length + (flushId?.length ?? 0) + (chunk?.id.length ?? 0);
   if (extra !== undefined) for (const change of extra.changes) size += changeBytes(change);
   if (watch !== undefined) size += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) size += 32 + replyBytes(reply);
@@ -119,6 +123,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
     out.byte(
       (batch.requestId ? HAS_REQUEST_ID : 0) |
         (omitsData ? OMITS_INTENT_DATA : 0) |
+        (batch.chunk ? OMITS_CHUNK_DATA : 0) |
         (batch.extra ? HAS_EXTRA : 0) |
         (batch.watch ? HAS_WATCH : 0) |
         (batch.flushId === undefined ? 0 : HAS_FLUSH_ID),
@@ -132,11 +137,13 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
     }
     out.varint(batch.revision);
     out.varint(batch.writes.length);
-    for (const write of batch.writes) writeKey(out, write, omitsData ? 'data' : 'nothing');
+    const omit = omitsData || batch.chunk ? 'data' : 'nothing';
+    for (const write of batch.writes) writeKey(out, write, omit);
     CLEARS.write(out, batch.clears);
     if (batch.flushId !== undefined) out.text(batch.flushId);
     if (batch.extra !== undefined) EXTRA.write(out, batch.extra);
     if (batch.watch !== undefined) WATCH.write(out, batch.watch);
+    if (batch.chunk !== undefined) CHUNK_ID.write(out, batch.chunk);
   }
 }
 
@@ -144,8 +151,7 @@ export function readBatches(reader: ByteReader): readonly WriteBatch[] {
   const sessions: string[] = [];
   return reader.list(() => {
     const flags = reader.byte();
-    if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | OMITS_INTENT_DATA | HAS_FLUSH_ID))
-      throw new MalformedRecord(`batch flags ${flags}`);
+    if (flags >= 2 * OMITS_CHUNK_DATA) throw new MalformedRecord(`batch flags ${flags}`);
     return {
       requestId: flags & HAS_REQUEST_ID ? readRequestId(reader, sessions) : null,
       replies: reader.list(readBucketReply),
@@ -156,6 +162,7 @@ export function readBatches(reader: ByteReader): readonly WriteBatch[] {
       extra: flags & HAS_EXTRA ? EXTRA.read(reader) : undefined,
       watch: flags & HAS_WATCH ? WATCH.read(reader) : undefined,
       intentData: flags & OMITS_INTENT_DATA ? 'omitted' : undefined,
+      chunk: flags & OMITS_CHUNK_DATA ? { ...CHUNK_ID.read(reader), data: 'omitted' } : undefined,
     };
   });
 }
@@ -167,16 +174,13 @@ function changeBytes(change: LockChange): number {
   return 16 + change.id.length + ('buckets' in change ? change.buckets.length : 0);
 }
 
-const readTime = (reader: ByteReader): EpochMs | null =>
-  reader.flag() ? epochMs(reader.varint()) : null;
-
 const readBucketReply = (reader: ByteReader): BucketReply => ({
   bucket: reader.byte(),
   reply: readRecorded(reader),
 });
 
 /**
- * @param omit - `data` is what a commit's intent has logged. `revisions` are the fields that describe
+ * @param omit - `data` is what an intent or a chunk has logged. `revisions` are the fields that describe
  *   the key's previous record, which are wrong in any other store.
  */
 export function writeKey(

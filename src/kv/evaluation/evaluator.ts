@@ -598,6 +598,7 @@ export class Evaluator {
         clears,
         extra: { changes: i === 0 ? changes : NOTHING, keyRevision },
         intentData: changes[0]?.kind === 'commit' ? 'included' : undefined,
+        chunk: own?.chunk && { id: own.chunk.id, sequence: own.chunk.sequence, data: 'included' },
       });
       this.#revision = revision;
       this.#proposed.add(fitted.batch);

@@ -11,6 +11,13 @@ import { type Intent, type IntentReply, toKeyId, writesOf } from '../entry/inten
 import type { Mutation } from '../entry/mutation.js';
 import type { KeyWrite, WriteBatch } from '../entry/types.js';
 
+/** Adds the string or the edits that a decoded write omits. */
+export function withData(write: KeyWrite, mutation: Mutation): KeyWrite {
+  if (mutation.kind === 'delete') return write;
+  if (mutation.kind === 'string') return { ...write, value: mutation.value };
+  return { ...write, tree: { ...must(write.tree, 'a tree write'), edits: mutation.edits } };
+}
+
 export class IntentData {
   /** By revision, a space and `KeyId`. */
   readonly #mutations = new NameMap<Mutation>();
@@ -45,8 +52,6 @@ export class IntentData {
 
   #completeWrite(write: KeyWrite, revision: number): KeyWrite {
     const mutation = must(this.#mutations.get(`${revision} ${toKeyId(write)}`), 'a prepared write');
-    if (mutation.kind === 'delete') return write;
-    if (mutation.kind === 'string') return { ...write, value: mutation.value };
-    return { ...write, tree: { ...must(write.tree, 'a tree write'), edits: mutation.edits } };
+    return withData(write, mutation);
   }
 }

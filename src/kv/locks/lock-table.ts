@@ -24,6 +24,7 @@ import type { KeyRef, ShardState } from '../../storage/store/types.js';
 import {
   CHUNK,
   type Chunk,
+  type ChunkId,
   type ChunkLock,
   divideByBucket,
   INTENT,
@@ -128,7 +129,10 @@ function removeFrom<Key, Item>(map: ListMap<Key, Item>, key: Key, item: Item): v
 
 const INTENT_LIST = list(INTENT);
 
-const chunkKey = ({ id, sequence }: ChunkLock): string => `${CHUNK_KEY_PREFIX}${sequence} ${id}`;
+const chunkKey = ({ id, sequence }: ChunkId): string => `${CHUNK_KEY_PREFIX}${sequence} ${id}`;
+
+/** Locates the records of a chunk. */
+export type ChunkAddress = ChunkId & Pick<Chunk, 'bucket'>;
 
 const withoutWrites = (chunk: Chunk): Chunk => ({ ...chunk, writes: EMPTY_BYTES });
 
@@ -138,8 +142,18 @@ const withoutWrites = (chunk: Chunk): Chunk => ({ ...chunk, writes: EMPTY_BYTES 
  *
  * @throws {RkvError} `CORRUPT` if the record is damaged.
  */
-export const readStagedWrites = (state: ShardState, chunk: ChunkLock): readonly IntentWrite[] =>
+export const readStagedWrites = (state: ShardState, chunk: ChunkAddress): readonly IntentWrite[] =>
   writesOf({ writes: state.readRecord('stagedWrites', chunk.bucket, chunkKey(chunk)) });
+
+/** Brings the chunks' writes into memory. Returns undefined if `readStagedWrites` need not wait for the disk. */
+export const warmStagedWrites = (
+  state: ShardState,
+  chunks: readonly ChunkAddress[],
+): Promise<void> | undefined =>
+  state.warmRecords(
+    'stagedWrites',
+    chunks.map((chunk) => ({ bucket: chunk.bucket, key: chunkKey(chunk) })),
+  );
 
 /** The heap that a lock on this key takes up in a table, in bytes. */
 export const lockMemory = (key: KeyId): number => 128 + key.length;
@@ -529,7 +543,7 @@ export class LockTable {
     this.#index(chunk);
   }
 
-  #removeChunk({ id, sequence }: Pick<Chunk, 'id' | 'sequence'>): ChunkLock {
+  #removeChunk({ id, sequence }: ChunkId): ChunkLock {
     const chunk = must(this.findChunk(id, sequence), 'the chunk to end');
     removeFrom(this.chunks, id, chunk);
     this.#unindex(chunk);

@@ -10,6 +10,7 @@
  * @see docs/internals/transactions.md
  */
 
+import { CHUNK_DATA_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { isGroupResult } from '../../api/reply.js';
 import { must } from '../../common/assert.js';
 import { NameMap } from '../../common/map-key.js';
@@ -17,6 +18,7 @@ import type { EpochMs } from '../../common/time.js';
 import { toBucketRanges } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import {
+  type ChunkId,
   type ChunkLock,
   FULL_CHUNK_WEIGHT,
   fromKeyId,
@@ -79,6 +81,8 @@ export interface QueuedWaiter extends Blocked, Waiter {}
 export interface RequestWrites {
   readonly revision: Revision;
   readonly mutations: readonly Mutation[];
+  /** The chunk that has logged the mutations, if every replica can take them from there. */
+  readonly chunk?: ChunkId | undefined;
 }
 
 /** A transaction's flush of one `FlushTarget` in some buckets, which becomes one write batch. */
@@ -477,13 +481,18 @@ export class Participant {
       .filter(({ buckets }) => buckets.some((bucket) => !marked.has(bucket)))
       .map((intent) => ({ kind: 'intent', intent: toMarker(intent) }));
     const writes: RequestWrites[] = [];
+    const logsDataOnce = this.#source.clusterVersion >= CHUNK_DATA_CLUSTER_VERSION;
     for (const chunk of chunks) {
       changes.push({ kind: 'end-chunk', id, sequence: chunk.sequence });
       const own = intents.some(({ buckets }) => buckets.includes(chunk.bucket))
         ? this.#source.stagedWrites(chunk)
         : NONE;
-      if (own[0] !== undefined)
-        writes.push({ revision: own[0].revision, mutations: own.map(({ mutation }) => mutation) });
+      if (own[0] === undefined) continue;
+      writes.push({
+        revision: own[0].revision,
+        mutations: own.map(({ mutation }) => mutation),
+        chunk: logsDataOnce ? chunk : undefined,
+      });
     }
     return { kind: 'effects', result: { endedChunks: chunks.length }, changes, writes };
   }

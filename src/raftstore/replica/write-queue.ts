@@ -118,6 +118,11 @@ interface WriteEntry {
    * represent a cleared database, so nothing more is evaluated until such an entry is applied.
    */
   hasClear: boolean;
+  /**
+   * Whether the entry applies a long command's chunks. An entry is applied in one step, so the
+   * next round of chunks gets another, and the event loop can run in between.
+   */
+  hasChunks: boolean;
   /** The `requestCount` of the writes that a client is waiting for. */
   awaitedRequests: number;
   readonly batches: WriteBatch[];
@@ -177,6 +182,10 @@ function requestCount(work: ShardWork): number {
   if (work.kind === 'prepare') return work.items.length;
   return work.kind === 'group' ? work.members.length : 1;
 }
+
+const appliesChunks = (work: ShardWork, batches: readonly WriteBatch[]): boolean =>
+  work.kind === 'resolve' &&
+  batches.some(({ extra }) => extra?.changes.some(({ kind }) => kind === 'end-chunk'));
 
 /**
  * The locks that a parked write waits for, which later lock requests must not take before it.
@@ -274,7 +283,7 @@ export class WriteQueue {
     // An unfinished round continues at once. If each time slice waited for a Raft round trip, the
     // writes of a saturated leader would starve behind its reads.
     if (mayEvaluate && this.#leftInRound > 0) return true;
-    // Counts the requests that clients wait for. A `resolve` is not one, unless reads wait for it.
+    // Counts the requests that clients wait for. A short transaction's `resolve` is not one, unless reads wait.
     let awaitedRequests = mayEvaluate
       ? Math.max(this.#waiting.length, this.#newRequests)
       : Number(hasBlockedReads);
@@ -674,12 +683,13 @@ export class WriteQueue {
   }
 
   /** Returns the last unproposed entry if a write of this size and time may join it, or else a new one. */
-  #entryWithRoom(bytes: number, timestamp: EpochMs): WriteEntry {
+  #entryWithRoom(bytes: number, timestamp: EpochMs, hasChunks: boolean): WriteEntry {
     const { maxBatchCommands, maxBatchBytes } = this.#context.limits;
     const last = this.#unproposed.at(-1);
     if (
       last !== undefined &&
       (last.timestamp === timestamp || last.hasOnlyTxnOperations) &&
+      !(hasChunks && last.hasChunks) &&
       last.requests.length < maxBatchCommands &&
       last.bytes + bytes <= maxBatchBytes
     )
@@ -688,6 +698,7 @@ export class WriteQueue {
       timestamp,
       hasOnlyTxnOperations: true,
       hasClear: false,
+      hasChunks: false,
       awaitedRequests: 0,
       batches: [],
       requests: [],
@@ -713,13 +724,15 @@ export class WriteQueue {
     let memoryBytes = bytes + (outcome.kind === 'reply' ? 2 * replyBytes(outcome) : 0);
     for (const { writes } of batches)
       for (const write of writes) memoryBytes += unloggedBytes(write);
-    const entry = this.#entryWithRoom(bytes, timestamp);
     const { work, waitingSince } = pending;
+    const hasChunks = appliesChunks(work, batches);
+    const entry = this.#entryWithRoom(bytes, timestamp, hasChunks);
+    entry.hasChunks ||= hasChunks;
     if (waitingSince !== undefined) this.evaluator.reservations?.release(waitingSince);
     entry.timestamp = timestamp;
     entry.hasOnlyTxnOperations &&= isTxnOperation(work);
     // These two clean up after a transaction whose outcome is already decided.
-    if (work.kind !== 'resolve' && work.kind !== 'forget')
+    if (work.kind === 'resolve' ? work.isAwaited : work.kind !== 'forget')
       entry.awaitedRequests += requestCount(work);
     for (const batch of batches) {
       entry.batches.push(batch);

@@ -316,6 +316,16 @@ export class ShardStore implements ShardState, ShardAccess {
     }
   }
 
+  warmRecords(
+    table: Table,
+    records: readonly Pick<TableRecord, 'bucket' | 'key'>[],
+  ): Promise<void> | undefined {
+    const keys = records
+      .filter(({ bucket, key }) => this.aux.find(table, bucket, key) === undefined)
+      .map(({ bucket, key }) => recordKey(this.prefixForBucket(bucket), bucket, table, key));
+    return keys.length === 0 ? undefined : this.context.points.warm(keys);
+  }
+
   beforeSeal(collect: () => void): void {
     this.beforeSealHooks.push(collect);
   }

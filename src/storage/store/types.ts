@@ -195,6 +195,11 @@ export interface ShardState {
    * @throws {RkvError} `CORRUPT` if it is damaged or missing.
    */
   readRecord(table: Table, bucket: number, key: ByteKey): Uint8Array;
+  /** Like `warmKey`, for `readRecord`. Returns undefined if the overlay has all the records. */
+  warmRecords(
+    table: Table,
+    records: readonly Pick<TableRecord, 'bucket' | 'key'>[],
+  ): Promise<void> | undefined;
   /**
    * Registers a hook that runs synchronously, between log entries, just before a flush captures
    * this shard's changes. Records that it puts are part of that flush. This lets session records be

@@ -86,7 +86,7 @@ it('lets requests wait for its keys beyond their timeout', async () => {
   for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
   const startedAt = scenario.cluster.timeline.now;
   const long = scenario.send(
-    command('rpush', '{a}list', ...numbers(300).map((i) => i.padEnd(200))),
+    command('rpush', '{a}list', ...numbers(400).map((i) => i.padEnd(200))),
   );
   await scenario.until('a chunk is staged', () => hasChunks(scenario));
   const waiters = scenario.cluster.nodes.flatMap((node) =>
@@ -106,7 +106,7 @@ it('lets requests wait for its keys beyond their timeout', async () => {
   expect(waiters.filter(({ reply }) => reply instanceof RkvError || isErrorReply(reply))).toEqual(
     [],
   );
-  expect(waiters[0]?.reply).toBe(300);
+  expect(waiters[0]?.reply).toBe(400);
   expect(await scenario.get('b')).toBe('30');
 });
 
@@ -134,7 +134,7 @@ it.for([1, 2, 3])(
 it('keeps the order of long commands that must send their lock requests again', async () => {
   const scenario = await open(1);
   for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
-  const push = command('rpush', 'list', ...numbers(100).map((i) => i.padEnd(200)));
+  const push = command('rpush', 'list', ...numbers(150).map((i) => i.padEnd(200)));
   const pushes = [scenario.send(push, scenario.node(1))];
   for (const id of [2, 3]) {
     await scenario.advance(300);
@@ -143,7 +143,7 @@ it('keeps the order of long commands that must send their lock requests again', 
   await scenario.advance(LONG_TXN_LEASE_MS);
   expect(pushes[0]?.reply).toBeUndefined();
   await scenario.until('all have replies', () => pushes.every(({ reply }) => reply), 120_000);
-  expect(pushes.map(({ reply }) => reply)).toEqual([100, 200, 300]);
+  expect(pushes.map(({ reply }) => reply)).toEqual([150, 300, 450]);
 });
 
 it('completes although its keys expire while it runs', async () => {
