@@ -159,11 +159,6 @@ describe.skipIf(!canRunNightly('helm', ['version']))('the Helm chart', () => {
     expect(JSON.stringify(archiver).includes('claimName')).toBe(isMounted);
   });
 
-  it('accepts the values of a release that predates the archiver', async () => {
-    const values = '--set=archiver=null,backup.serviceAccountName=null,backup.claimName=b';
-    expect(await render(values)).toEqual(await render('--set=backup.claimName=b'));
-  });
-
   it('passes the arguments of a restore literally, and starts none', async () => {
     const args = JSON.stringify(['a.rkvb', '--prefix=$(HOME) "x', '--database', 1]);
     const { spec } = await find(

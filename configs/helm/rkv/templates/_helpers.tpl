@@ -48,12 +48,6 @@ app.kubernetes.io/component: node
 app.kubernetes.io/component: archiver
 {{- end }}
 
-{{/* The values of the archiver, which `--reuse-values` lacks if the release predates it. */}}
-{{- define "rkv.archiver" -}}
-{{- $defaults := dict "location" "" "resources" .Values.jobResources }}
-{{- toYaml (mergeOverwrite (deepCopy $defaults) (.Values.archiver | default dict)) }}
-{{- end }}
-
 {{/* Takes the root context and a name suffix. Ends with the labels, so that more can follow. */}}
 {{- define "rkv.metadata" -}}
 {{- $root := first . -}}
@@ -139,7 +133,7 @@ The template of a pod that reaches the cluster and its backups. Takes `root`, `n
 */}}
 {{- define "rkv.backupPod" -}}
 {{- $backup := .root.Values.backup }}
-{{- $archiver := include "rkv.archiver" .root | fromYaml }}
+{{- $archiver := .root.Values.archiver }}
 {{- $isArchiver := eq .name "archiver" }}
 {{- $usesArchive := or $isArchiver (and (eq .name "restore") (not (empty $archiver.location))) }}
 {{- $isArchiveOnClaim := hasPrefix "/" $archiver.location }}

@@ -1,4 +1,4 @@
-{{- $archiver := include "rkv.archiver" . | fromYaml }}
+{{- $archiver := .Values.archiver }}
 {{- if and (hasPrefix "/" $archiver.location) (not .Values.backup.claimName) }}
 {{- fail "a directory in archiver.location needs backup.claimName" }}
 {{- end }}
