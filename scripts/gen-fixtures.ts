@@ -11,7 +11,8 @@ import type { Redis } from 'ioredis';
 import { RELEASE } from '../src/config/release.js';
 import type { Client } from '../src/index.js';
 import { openLevelStore } from '../src/storage/engine/level-store.js';
-import { readPages } from '../src/storage/engine/ordered-store.js';
+import { readPages, type StoreRange } from '../src/storage/engine/ordered-store.js';
+import { INDEX_RANGE } from '../src/storage/store/encoding/keys.js';
 import {
   ADMIN,
   type Expected,
@@ -34,6 +35,8 @@ const CLOCK_SHIFT_MS = Date.UTC(2025, 0, 1) - Date.now();
 const EXPIRY_MS = Date.UTC(2200, 0, 1);
 /** Enough for a tree with several leaves in every collection type. */
 const ELEMENTS = 400;
+/** The documents of each search index, per phase. */
+const DOCUMENTS = 50;
 /** Over 32 KiB, so that its cell holds only a prefix. */
 const LONG_MEMBER = 'm'.repeat(33_000);
 /** The key prefixes of the data that is flushed to the store, and of the data only in the WAL. */
@@ -94,14 +97,16 @@ async function split({ admin }: Client, shard: number): Promise<void> {
   assert.equal((await admin.watchJob(id, 30_000)).state, 'done');
 }
 
+async function runAll(redis: Redis, ...commands: string[]): Promise<void> {
+  await Promise.all(commands.map((command) => query(redis, command)));
+}
+
 /** Writes every kind of data under the key prefix `p`, and adds the queries that read it. */
 async function writeAll({ redis, client }: Session, p: string): Promise<void> {
   const many = (item: (i: number) => string): string =>
     Array.from({ length: ELEMENTS }, (_, i) => item(i)).join(' ');
-  const run = async (...commands: string[]) => {
-    await Promise.all(commands.map((command) => query(redis, command)));
-  };
-  await run(
+  await runAll(
+    redis,
     `SET ${p}:string ${p}-value PXAT ${EXPIRY_MS}`,
     `SET ${p}:large ${'0123456789'.repeat(10_000)}`,
     `SETBIT ${p}:bitmap 1000000 1`,
@@ -176,6 +181,38 @@ async function writeAll({ redis, client }: Session, p: string): Promise<void> {
   );
 }
 
+/** Writes the hashes and JSON documents that are numbered from `first`. */
+async function writeDocuments(redis: Redis, first: number): Promise<void> {
+  for (let n = first; n < first + DOCUMENTS; n++) {
+    const [title, color] = n % 2 === 0 ? ['Running shoes', 'red'] : ['Straße map', 'blue'];
+    await runAll(
+      redis,
+      `HSET item:${n} title '${title}' color ${color} price ${n} place ${n},0`,
+      `JSON.SET point:${n} $ {"n":${n},"v":[${n},0],"tags":["all","t${n % 10}"]}`,
+    );
+  }
+}
+
+/** Creates an index of each key type, with every type of field, and adds the queries that read them. */
+async function createIndexes(redis: Redis): Promise<void> {
+  await runAll(
+    redis,
+    'FT.CREATE items PREFIX 1 item: SCHEMA title TEXT color TAG price NUMERIC SORTABLE place GEO',
+    'FT.CREATE points ON JSON PREFIX 1 point: SCHEMA $.n AS n NUMERIC $.tags[*] AS tags TAG ' +
+      '$.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2',
+  );
+  const all = `NOCONTENT LIMIT 0 ${PHASES.length * DOCUMENTS} DIALECT 2`;
+  queries.push(
+    `FT.SEARCH items * SORTBY price ${all}`,
+    `FT.SEARCH items '"running shoes"' SORTBY price ${all}`,
+    `FT.SEARCH items '@color:{blue} @price:[45 55]' SORTBY price ${all}`,
+    `FT.SEARCH items '@place:[2 0 250 km]' SORTBY price ${all}`,
+    `FT.SEARCH points @tags:{t1} SORTBY n ${all}`,
+    // As a FLOAT32, the bytes AAAA are about 12.
+    `FT.SEARCH points '*=>[KNN 3 @v $v]' PARAMS 2 v AAAAAAAA SORTBY n ${all}`,
+  );
+}
+
 /** Leaves a tracking client and a Sentinel client in the cluster's state. */
 async function useDiscovery({ node, redis }: Session): Promise<void> {
   const sentinel = openRedis(node.sentinel);
@@ -188,15 +225,15 @@ async function useDiscovery({ node, redis }: Session): Promise<void> {
 const filesWith = (dir: string, text: string): string[] =>
   listFiles(dir).filter((file) => readFileSync(file).includes(text));
 
-/** Returns the store's decompressed records as text. Reads a copy, since opening changes the files. */
-async function readStore(): Promise<string> {
+/** Returns the decompressed records in `range` as text. Reads a copy, since opening changes the files. */
+async function readStore(range: StoreRange): Promise<string> {
   const copy = join(temp, 'db-copy');
   cpSync(join(dataDir, 'db'), copy, { recursive: true });
   const store = await openLevelStore(copy);
-  const everything = { gte: Buffer.alloc(0), lt: Buffer.alloc(8, 0xff) };
   let text = '';
-  for await (const page of readPages(store, everything, 1000)) text += page.join();
+  for await (const page of readPages(store, range, 1000)) text += page.join();
   await store.close();
+  rmSync(copy, { recursive: true });
   return text;
 }
 
@@ -212,11 +249,20 @@ try {
     await writeAll(session, PHASES[0]);
     // Collecting the dropped pages causes a flush, so only this phase drops any.
     await query(session.redis, 'ZREMRANGEBYRANK stored:zset 20 149');
+    await writeDocuments(session.redis, 0);
+    await createIndexes(session.redis);
+    await waitFor('the backfill', async () => {
+      const { indexes = [] } = await session.client.admin.status();
+      return indexes.length > 0 && indexes.every(({ state }) => state === 'ready');
+    });
     await split(session.client, 1);
     return event.value.token;
   });
   const expected = await withNode('SIGKILL', async (session): Promise<Expected> => {
     await writeAll(session, PHASES[1]);
+    await writeDocuments(session.redis, DOCUMENTS);
+    // The stored indexes still have these documents as they were.
+    await runAll(session.redis, 'DEL item:2 point:12', 'HSET item:47 color red');
     const replies: Record<string, string> = {};
     for (const command of queries) replies[command] = await query(session.redis, command);
     await useDiscovery(session);
@@ -227,7 +273,8 @@ try {
   for (const name of ['LOCK', 'ballast', 'ballast.first', 'db/LOG', 'db/LOG.old'])
     rmSync(join(dataDir, name), { force: true });
   assert.deepEqual(filesWith(dataDir, temp), [], 'the data directory contains its own path');
-  const stored = await readStore();
+  assert((await readStore(INDEX_RANGE)).includes('shoe'), 'the index was not stored');
+  const stored = await readStore({ gte: Buffer.alloc(0), lt: INDEX_RANGE.gte });
   assert(stored.includes('stored-value'), 'the store was not flushed');
   assert.notDeepEqual(filesWith(join(dataDir, 'wal'), 'logged-value'), []);
   assert(!stored.includes('logged-value'), 'the WAL was flushed');

@@ -34,6 +34,8 @@ const CANDIDATE_VERSIONS: Record<string, number> = {
   '1.0.0-rc.4': 11,
   '1.0.0-rc.5': 12,
 };
+/** The last development build of cluster version 14, which stores indexes in another format. */
+const VERSION_14_BUILD = '21acf89e';
 const DATA_FORMAT = 10;
 /** The release whose fixture is changed to look like a format that this build does not know. */
 const NEWEST_FIXTURE = '1.0.0';
@@ -71,7 +73,11 @@ async function expectContents(node: Running, { replies }: Expected): Promise<voi
   await client.admin.probe();
   const admin = login();
   const actual: Record<string, string> = {};
-  for (const command of Object.keys(replies)) actual[command] = await query(admin, command);
+  for (const command of Object.keys(replies)) {
+    const run = () => query(admin, command);
+    // A search fails until its index is filled. Its first answer must be right.
+    actual[command] = await (command.startsWith('FT.') ? waitFor('the index', run) : run());
+  }
   expect(actual).toEqual(replies);
   for (const p of PHASES) {
     const binary = await client.get(`${p}:other-database`, { database: 9 });
@@ -135,6 +141,21 @@ describe.each(RELEASES)('written by %s', (release) => {
         redis.call('FT.SEARCH', 'old', '@a:[1 1] @b:{2}', 'NOCONTENT'),
       );
       expect((found as unknown[]).sort()).toEqual([2, 'logged:small', 'stored:small']);
+    });
+
+  if (release === VERSION_14_BUILD)
+    it('its indexes are filled again, with the words of this build', async () => {
+      const node = await serve(unpack(release), expected.stoppedAt + 10_000);
+      const client = await adminClient(node);
+      const indexes = await waitFor('both indexes to fill', async () => {
+        const { indexes = [] } = await client.admin.status();
+        return indexes.filter(({ state }) => state === 'ready').length === 2 && indexes;
+      });
+      expect(indexes).toMatchObject([{ name: 'items' }, { name: 'points' }]);
+      const redis = openRedis(node.redis);
+      onTestFinished(() => redis.disconnect());
+      // Half of the titles have "Straße", which the older build did not fold.
+      expect(await query(redis, 'FT.SEARCH items STRASSE LIMIT 0 0')).toBe('[50]');
     });
 
   async function expectRestoredFrom(from: 'a file' | 'stdin'): Promise<void> {

@@ -58,9 +58,15 @@ export const openRedis = (address: string | null, { user, password } = ADMIN): R
 /** The number of array elements per item, for replies that have no defined order. */
 const UNORDERED: Readonly<Record<string, number>> = { HGETALL: 2, SMEMBERS: 1, KEYS: 1 };
 
-/** Runs a command without quoting. Returns the reply as JSON, or its start and hash if it is long. */
+/**
+ * Runs a command, in which single quotes enclose an argument with spaces.
+ *
+ * @returns The reply as JSON, or its start and hash if it is long.
+ */
 export async function query(redis: Redis, command: string): Promise<string> {
-  const [name = '', ...args] = command.split(' ');
+  const [name = '', ...args] = [...command.matchAll(/'([^']*)'|[^ ]+/g)].map(
+    ([word, quoted]) => quoted ?? word,
+  );
   let reply = await redis.call(name, args);
   const width = UNORDERED[name];
   if (width !== undefined) {
