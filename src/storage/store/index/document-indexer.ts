@@ -23,8 +23,9 @@ import { coveredRanges } from './definition.js';
 import { getAll, ReadBatcher, settleAll, toDocument } from './documents.js';
 import type { DocumentKey } from './encoding.js';
 import type { Located } from './locator.js';
-import { countDocument, hasReached, type Progress } from './manifest.js';
+import { countDocument, hasReached, NEW_PROGRESS, type Progress } from './manifest.js';
 import { setBit } from './run/bitmap.js';
+import { addToFilter, hashKey, mayContain } from './run/bloom-filter.js';
 import { analysisMemory, buildRun, statusOf } from './run/builder.js';
 import { timeSliced } from './run/checkpoint.js';
 import type { AnalysisResult, AnalyzedDocument } from './run/types.js';
@@ -121,6 +122,10 @@ export class DocumentIndexer {
     );
     for (const [at, result] of results.entries())
       if (result !== 'changed') batch.done.push(marks[admitted[at]!]!);
+    const { indexedAhead, progress } = segment;
+    for (const { bucket, key } of batch.done)
+      if (indexedAhead !== null && !hasReached(progress[bucket] ?? NEW_PROGRESS, key))
+        addToFilter(indexedAhead, hashKey(key));
     const old = await this.#locate(
       segment,
       batch.done.filter(({ isNew }) => !isNew),
@@ -137,9 +142,14 @@ export class DocumentIndexer {
   async backfill(segment: Segment): Promise<boolean> {
     const { versions, cursors } = await this.#readAhead(segment);
     if (cursors.size === 0) return false;
-    // A key that was written after the index had been started may be in a run already.
+    // A key that was written after the index had been started may be in a run already. Looking for all
+    // keys would read a cold block for 1% of them in every run, which takes longer than indexing them.
+    const { indexedAhead } = segment;
+    const written = versions.filter(
+      ({ key }) => indexedAhead === null || mayContain(indexedAhead, hashKey(key)),
+    );
     const old = new NameMap<Located>();
-    for (const located of await this.#locate(segment, versions)) old.set(located.key, located);
+    for (const located of await this.#locate(segment, written)) old.set(located.key, located);
     const results = await this.#analyze(
       segment,
       versions.map((version) => (old.get(version.key)?.crc === version.meta.crc ? null : version)),
@@ -159,6 +169,7 @@ export class DocumentIndexer {
     const documents = results.filter(isAnalyzed);
     const replaced = documents.flatMap(({ key }) => old.get(key) ?? []);
     await this.#write(segment, batch, replaced, documents);
+    if (segment.bucketsIn('filling').length === 0) segment.indexedAhead = null;
     return true;
   }
 

@@ -38,6 +38,7 @@ import { decodeMarker, keyAfter, openRecord, SegmentKeys, sealRecord } from './e
 import { NEW_PROGRESS, type Progress, sealManifest } from './manifest.js';
 import { Merges } from './merges.js';
 import { unite } from './run/bitmap.js';
+import { newFilter } from './run/bloom-filter.js';
 import { timeSliced } from './run/checkpoint.js';
 import { documentsIn } from './run/run-view.js';
 import { listSegments, Segment, type SegmentContext } from './segment.js';
@@ -55,6 +56,8 @@ const RETRY_MS = 500;
 const REFILL_DELAYS_MS = [0, 1000, 10_000, 60_000, 600_000, 3_600_000];
 const FORGET_REPAIRS_MS = 2 * 86_400_000;
 const MARKER_READ_BYTES = 256 * 1024;
+/** With many more writes during a backfill, `Segment.indexedAhead` rules out ever fewer keys. */
+const KEYS_INDEXED_AHEAD = 32 * 1024;
 const ALL_BUCKETS = Array.from({ length: BUCKETS }, (_, bucket) => bucket);
 
 export interface IndexerContext extends DocumentContext {
@@ -306,6 +309,7 @@ export class Indexer {
     if (segment === undefined) {
       const keys = new SegmentKeys(span.storagePrefix, definition.id);
       segment = new Segment(keys, definition, this.#context.segmentContext);
+      segment.indexedAhead = newFilter(KEYS_INDEXED_AHEAD);
       const storeKey = segment.keys.definition;
       batch.put(storeKey, sealRecord(storeKey, encodeDefinition(definition)));
       this.#table.add(segment);

@@ -89,6 +89,11 @@ export class Segment {
   indexedKeys = 0;
   /** Set if the store may have markers that `marks` lacks. Queries wait until the indexer has loaded them. */
   unloaded: UnloadedMarks | null = null;
+  /**
+   * A Bloom filter of the keys that were indexed through a marker before the backfill reached them. It is
+   * not stored, so it is null, for "any key", unless this process has started the segment.
+   */
+  indexedAhead: Uint8Array | null = null;
   /** By bucket: until when the indexer skips it because of damaged data, in monotonic time. */
   readonly setAsideUntil = new Map<number, number>();
   /** The indexer discards a damaged segment, and fills a new one. */
