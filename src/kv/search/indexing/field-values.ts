@@ -113,7 +113,7 @@ function parsePoint(field: Field, text: ByteKey): number {
   });
 }
 
-interface FieldPath extends ScannedPath {
+export interface FieldPath extends ScannedPath {
   readonly ordinal: number;
 }
 
@@ -147,33 +147,54 @@ const LETTER_F = 0x66;
 const LETTER_N = 0x6e;
 const LETTER_T = 0x74;
 
-/** A path may match several values, or one array of them. Nulls are left out. */
-function* jsonValues(schema: Schema, json: Uint8Array, work: Work): Steps<FieldValues> {
-  const text = asBuffer(json);
+/**
+ * Returns the values of each path by its ordinal, or undefined if it has no match. A path may match
+ * several values, or one array of them.
+ *
+ * @param isVector - Tells the paths for which an array of numbers is only one value.
+ * @throws {Unindexable} If there are too many.
+ */
+export function* scanValues(
+  text: Buffer,
+  paths: readonly FieldPath[],
+  pathCount: number,
+  work: Work,
+  isVector = (_ordinal: number): boolean => false,
+): Steps<(Span[] | undefined)[]> {
   let count = 0;
-  let bytes = 0;
-  const add = (spans: Span[], span: Span): void => {
+  const matches = new Array<Span[] | undefined>(pathCount).fill(undefined);
+  const add = (ordinal: number, span: Span): void => {
     if (++count > MAX_JSON_VALUES) throw TOO_MANY_VALUES;
-    spans.push(span);
+    matches[ordinal] ??= [];
+    matches[ordinal].push(span);
   };
-  const matches = schema.fields.map((): Span[] => []);
-  const scanner = new JsonScanner<FieldPath>(text, work, (path, span) =>
-    add(matches[path.ordinal]!, span),
+  yield* new JsonScanner<FieldPath>(text, work, ({ ordinal }, span) => add(ordinal, span)).scan(
+    paths,
   );
-  yield* scanner.scan(pathsOf(schema));
+  for (const [ordinal, spans] of matches.entries()) {
+    if (spans?.length !== 1) continue;
+    const { start } = spans[0]!;
+    if (text[start] !== OPEN_ARRAY || (isVector(ordinal) && text[start + 1] !== OPEN_ARRAY))
+      continue;
+    matches[ordinal] = [];
+    yield* new JsonScanner(text, work, (_, span) => add(ordinal, span)).scan(ELEMENTS, start);
+  }
+  return matches;
+}
 
+/** Nulls are left out. */
+function* jsonValues(schema: Schema, json: Uint8Array, work: Work): Steps<FieldValues> {
+  const { fields } = schema;
+  const text = asBuffer(json);
+  const isVector = (ordinal: number): boolean => fields[ordinal]!.type === 'VECTOR';
+  const matches = yield* scanValues(text, pathsOf(schema), fields.length, work, isVector);
   const result: (FieldValue[] | undefined)[] = [];
-  for (const field of schema.fields) {
-    let spans = matches[field.ordinal]!;
+  let bytes = 0;
+  for (const field of fields) {
+    const spans = matches[field.ordinal];
     const values: FieldValue[] = [];
-    result.push(spans.length === 0 ? undefined : values);
-    if (spans.length === 1 && isList(field, text, spans[0]!)) {
-      const elements: Span[] = [];
-      const list = new JsonScanner(text, work, (_, span) => add(elements, span));
-      yield* list.scan(ELEMENTS, spans[0]!.start);
-      spans = elements;
-    }
-    for (const span of spans) {
+    result.push(spans && values);
+    for (const span of spans ?? []) {
       const length = span.end - span.start;
       bytes += length;
       if (bytes > MAX_INDEXED_BYTES) throw TOO_LARGE;
@@ -185,10 +206,6 @@ function* jsonValues(schema: Schema, json: Uint8Array, work: Work): Steps<FieldV
   }
   return result;
 }
-
-/** True for an array of values. An array of numbers is only one value of a vector field. */
-const isList = (field: Field, text: Buffer, { start }: Span): boolean =>
-  text[start] === OPEN_ARRAY && (field.type !== 'VECTOR' || text[start + 1] === OPEN_ARRAY);
 
 function stringValue(field: Field, value: ByteKey): FieldValue {
   if (field.type === 'NUMERIC') throw mismatch(field);

@@ -15,22 +15,20 @@ import { QUOTE } from '../../json/scan.js';
 import { Expression } from '../aggregate/expression/expression.js';
 import { isTrue, type Row, toNumeric, type Value } from '../aggregate/values.js';
 import type { DocumentContent, IndexFilter } from '../types.js';
-import type { Work } from '../work.js';
-import { Unindexable } from './field-values.js';
-import { JsonScanner, type ScannedPath, type Span, unquoteInSteps } from './json-values.js';
-
-interface SlotPath extends ScannedPath {
-  readonly slot: number;
-}
+import { ITEM_UNITS, type Work } from '../work.js';
+import { type FieldPath, scanValues, Unindexable } from './field-values.js';
+import { type Span, unquoteInSteps } from './json-values.js';
 
 const expressions = new WeakMap<IndexFilter, Expression>();
-const pathsByFilter = new WeakMap<IndexFilter, readonly SlotPath[]>();
+const pathsByFilter = new WeakMap<IndexFilter, readonly FieldPath[]>();
 
-function expressionOf(filter: IndexFilter): Expression {
+function expressionOf(filter: IndexFilter, isJson: boolean): Expression {
   let expression = expressions.get(filter);
   if (expression === undefined) {
     const slotOf = (name: ByteKey) => filter.inputs.findIndex((input) => input.name === name);
-    expression = new Expression(filter.text, { slotOf, isPortable: true });
+    const arraySlotOf = (name: ByteKey) =>
+      isJson && name !== '__key' ? filter.inputs.length + slotOf(name) : null;
+    expression = new Expression(filter.text, { slotOf, arraySlotOf, isPortable: true });
     expressions.set(filter, expression);
   }
   return expression;
@@ -57,7 +55,7 @@ export function* passesFilter(
       if (work.add(bytes?.length ?? 0)) yield;
     }
   }
-  const expression = expressionOf(filter);
+  const expression = expressionOf(filter, content.kind === 'json');
   try {
     return isTrue(expression.evaluate(row));
   } catch (error) {
@@ -67,30 +65,40 @@ export function* passesFilter(
   }
 }
 
-/** Reads the first match of each path. */
+/**
+ * Reads all values of each path, so that the expression means the same as in FT.AGGREGATE. Each input has
+ * two slots. A boolean is 1 or 0 in the first, and its tag `true` or `false` in the second.
+ */
 function* jsonRow(filter: IndexFilter, json: Uint8Array, work: Work): Steps<Row> {
   let paths = pathsByFilter.get(filter);
   if (paths === undefined) {
-    paths = filter.inputs.flatMap(({ identifier }, slot) =>
-      identifier === null ? [] : { slot, ...parsePath(fromByteKey(identifier), UNMETERED) },
+    paths = filter.inputs.flatMap(({ identifier }, ordinal) =>
+      identifier === null ? [] : { ordinal, ...parsePath(fromByteKey(identifier), UNMETERED) },
     );
     pathsByFilter.set(filter, paths);
   }
   const text = asBuffer(json);
-  const spans: (Span | undefined)[] = [];
-  yield* new JsonScanner<SlotPath>(text, work, ({ slot }, span) => {
-    spans[slot] ??= span;
-  }).scan(paths);
+  const matches = yield* scanValues(text, paths, filter.inputs.length, work);
   const row: Row = [];
-  for (const span of spans) {
-    if (span && text[span.start] === QUOTE) row.push(yield* unquoteInSteps(text, span));
-    else row.push(span && jsonLiteral(getLatin1(text, span.start, span.end)));
+  for (const [slot, spans] of matches.entries()) {
+    const values: Value[] = [];
+    for (const span of spans ?? []) {
+      const isString = text[span.start] === QUOTE;
+      const token = isString ? yield* unquoteInSteps(text, span) : toToken(text, span);
+      if (token !== null) values.push(token);
+      if (work.add(4 * ITEM_UNITS + span.end - span.start)) yield;
+    }
+    if (values.length === 0) continue;
+    const value = values.length === 1 ? values[0] : values;
+    const isBoolean = (value === 'true' || value === 'false') && text[spans![0]!.start] !== QUOTE;
+    row[slot] = isBoolean ? Number(value === 'true') : value;
+    row[matches.length + slot] = value;
   }
   return row;
 }
 
-/** A boolean is 1 or 0. An array or an object is its JSON text. */
-function jsonLiteral(text: ByteKey): Value {
-  if (text === 'true' || text === 'false') return Number(text === 'true');
-  return text === 'null' ? null : (toNumeric(text) ?? text);
+/** Reads anything but a string. A boolean, an array or an object is its JSON text. */
+function toToken(text: Buffer, { start, end }: Span): Value {
+  const token = getLatin1(text, start, end);
+  return token === 'null' ? null : (toNumeric(token) ?? token);
 }

@@ -264,6 +264,13 @@ describe('FILTER', () => {
     ['@n>9', { t: 'x' }, 'excluded'],
     ['@t==1', { t: true }, 'indexed'],
     ['@t', { t: false }, 'excluded'],
+    ['@t=="true"', { t: true }, 'indexed'],
+    ['@t=="sale"', { t: ['new', 'sale'] }, 'indexed'],
+    ['@t!="sale"', { t: ['new', 'sale'] }, 'excluded'],
+    ['@t!="sale"', {}, 'indexed'],
+    ['startswith(@t,"sa")', { t: ['new', 'sale'] }, 'indexed'],
+    ['@n<10', { n: [20, null, 5] }, 'indexed'],
+    ['@t=="shoe"&&@n>9', { t: 'hat', n: 'many' }, 'excluded'],
   ])('%s on the JSON document %j', (filter, document, expected) => {
     const args = `ON JSON FILTER ${filter} SCHEMA $.n AS n NUMERIC $.t AS t TAG`;
     expect(outcome(args, json(document))).toBe(expected);
