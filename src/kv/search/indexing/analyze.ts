@@ -42,6 +42,8 @@ import { TERM_KINDS } from './terms.js';
 
 /** The cost of normalizing, splitting and hashing one byte of text. */
 const BYTE_UNITS = 8;
+/** With its separator. A text of shorter words makes its table grow. */
+const TYPICAL_WORD_BYTES = 5;
 
 /** An analysis for a query's `words` stops once its table takes this much memory. */
 const MAX_PARTIAL_BYTES = 4 * 1024 * 1024;
@@ -201,6 +203,9 @@ class AnalysisBuilder implements WordSink {
     const firstWord = table.size;
     this.#ordinal = field.ordinal;
     for (let i = 0; i < values.length; i++) {
+      const { length } = values[i]!;
+      if (length > CHUNK_BYTES && this.#wantedWords === null)
+        table.expect(Math.ceil(length / TYPICAL_WORD_BYTES), length);
       yield* table.reserve(2, 0);
       table.startValue(i === 0);
       table.begin(field.ordinal, TERM_KINDS.word);
@@ -210,7 +215,7 @@ class AnalysisBuilder implements WordSink {
         yield* table.reserve(Math.ceil((2 * chunk.length) / 3) + 2, chunk.length);
         this.#splitter.push(chunk);
         this.#checkSize();
-        if (this.#work.add(BYTE_UNITS * Math.min(values[i]!.length, CHUNK_BYTES))) yield;
+        if (this.#work.add(BYTE_UNITS * Math.min(length, CHUNK_BYTES))) yield;
       }
       this.#splitter.end();
       if (this.#work.add(2 * ITEM_UNITS)) yield;

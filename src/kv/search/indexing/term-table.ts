@@ -16,8 +16,12 @@ const SEED = systemRandom.below(2 ** 32) | 0;
 const INITIAL_ITEMS = 4096;
 const INITIAL_BYTES = 64 * 1024;
 const INITIAL_SLOTS = 64;
+/** The slots double when three quarters are taken. */
+const MAX_SLOTS_PER_TERM = 3;
 /** The loops that use this take a few nanoseconds per item. */
 const ITEMS_PER_YIELD = 16 * 1024;
+/** More than a table that can be recycled holds. */
+const MAX_COPIED_BYTES = 1024 * 1024;
 /** Longer terms are compared by a native call. */
 const SHORT_TERM_BYTES = 64;
 
@@ -43,7 +47,7 @@ export class TermTable {
   #hashes: Uint32Array = new Uint32Array(INITIAL_ITEMS);
   #frequencies: Uint32Array = new Uint32Array(INITIAL_ITEMS);
   /** A term's number plus 1, or 0 if the slot is free. Only the first `#mask + 1` are in use. */
-  #slots: Uint32Array = new Uint32Array(2 * INITIAL_ITEMS);
+  #slots: Uint32Array = new Uint32Array(MAX_SLOTS_PER_TERM * INITIAL_ITEMS);
   #mask = INITIAL_SLOTS - 1;
   /** The term at each position. */
   #sequence: Uint32Array = new Uint32Array(INITIAL_ITEMS);
@@ -54,19 +58,26 @@ export class TermTable {
   #end = 0;
   #hash = 0;
 
+  get #isLarge(): boolean {
+    const items = Math.max(this.#sequence.length, this.#ends.length);
+    return this.#bytes.length > INITIAL_BYTES || items > 4 * INITIAL_ITEMS;
+  }
+
   /** Empties the table. Returns false instead if it has grown too large to be worth keeping. */
   recycle(): boolean {
-    if (this.#bytes.length > INITIAL_BYTES || this.#sequence.length > 4 * INITIAL_ITEMS)
-      return false;
-    if (this.#ends.length > 4 * INITIAL_ITEMS) return false;
+    if (this.#isLarge) return false;
     this.#mask = INITIAL_SLOTS - 1;
     this.#slots.fill(0, 0, INITIAL_SLOTS);
     this.size = this.#sequenceLength = this.#positionCount = this.#skippedCount = this.#end = 0;
     return true;
   }
 
-  /** Makes room for this many more terms and positions, with this many bytes after their headers. */
-  *reserve(terms: number, bytes: number): Steps {
+  /**
+   * Grows the arrays as `reserve` does, but puts no more slots to use. Call it with an upper bound before a long text.
+   * Pages that are never written take no memory, whereas growing in steps would leave twice the final
+   * size as garbage.
+   */
+  expect(terms: number, bytes: number): void {
     const neededBytes = this.#end + bytes + (terms + 1) * TERM_HEADER_BYTES;
     if (neededBytes > this.#bytes.length) {
       const larger = Buffer.allocUnsafeSlow(neededBytes + (neededBytes >>> 1));
@@ -77,13 +88,19 @@ export class TermTable {
     this.#ends = withRoom(this.#ends, size);
     this.#hashes = withRoom(this.#hashes, size);
     this.#frequencies = withRoom(this.#frequencies, size);
+    this.#slots = withRoom(this.#slots, MAX_SLOTS_PER_TERM * size);
     this.#sequence = withRoom(this.#sequence, this.#sequenceLength + terms);
+  }
+
+  /** Makes room for this many more terms and positions, with this many bytes after their headers. */
+  *reserve(terms: number, bytes: number): Steps {
+    this.expect(terms, bytes);
+    const size = this.size + terms;
     let count = this.#mask + 1;
     if (4 * size <= 3 * count) return;
 
     while (4 * size > 3 * count) count *= 2;
-    if (count > this.#slots.length) this.#slots = new Uint32Array(count);
-    else this.#slots.fill(0, 0, count);
+    this.#slots.fill(0, 0, count);
     this.#mask = count - 1;
     for (let term = 0; term < this.size; term++) {
       let slot = this.#hashes[term]! & this.#mask;
@@ -184,8 +201,27 @@ export class TermTable {
     return this.#frequencies[term]!;
   }
 
-  /** Returns a copy of the contents, in one allocation. */
+  /** Returns the contents. Only `recycle` may follow. */
   *finish(): Steps<DocumentTerms> {
+    const terms = this.usedBytes > MAX_COPIED_BYTES ? this.#giveAway() : this.#copy();
+    const { termBytes, frequencies, positions, positionEnds } = terms;
+    // A counting sort. `positionEnds` first holds where each term's positions start.
+    for (let term = 0, start = 0; term < this.size; term++) {
+      positionEnds[term] = start;
+      if (termBytes[this.#startOf(term) + 1] === TERM_KINDS.word) start += frequencies[term]!;
+      if ((term + 1) % ITEMS_PER_YIELD === 0) yield;
+    }
+    for (let i = 0, position = 0; i < this.#sequenceLength; i++) {
+      const term = this.#sequence[i]!;
+      if (term < RESTART) positions[positionEnds[term]!++] = position++;
+      else position = term === RESTART ? 0 : position + term - RESTART;
+      if ((i + 1) % ITEMS_PER_YIELD === 0) yield;
+    }
+    return terms;
+  }
+
+  /** Returns the terms in one allocation, with room for their positions. */
+  #copy(): DocumentTerms {
     const { size } = this;
     const byteCount = this.#startOf(size);
     const numberCount = 3 * size + this.#positionCount;
@@ -197,22 +233,23 @@ export class TermTable {
     const positions = new Uint32Array(buffer, byteOffset + 12 * size, this.#positionCount);
     const termBytes = new Uint8Array(buffer, byteOffset + 4 * numberCount, byteCount);
     this.#bytes.copy(termBytes, 0, 0, byteCount);
-
-    // A counting sort. `positionEnds` first holds where each term's positions start.
-    for (let term = 0, start = 0; term < size; term++) {
+    for (let term = 0; term < size; term++) {
       termEnds[term] = this.#ends[term]!;
       frequencies[term] = this.#frequencies[term]!;
-      positionEnds[term] = start;
-      if (termBytes[this.#startOf(term) + 1] === TERM_KINDS.word) start += frequencies[term]!;
-      if ((term + 1) % ITEMS_PER_YIELD === 0) yield;
-    }
-    for (let i = 0, position = 0; i < this.#sequenceLength; i++) {
-      const term = this.#sequence[i]!;
-      if (term < RESTART) positions[positionEnds[term]!++] = position++;
-      else position = term === RESTART ? 0 : position + term - RESTART;
-      if ((i + 1) % ITEMS_PER_YIELD === 0) yield;
     }
     return { termBytes, termEnds, frequencies, positions, positionEnds };
+  }
+
+  /** Like `#copy`, but with the table's own arrays. A table this large is not recycled. */
+  #giveAway(): DocumentTerms {
+    const { size } = this;
+    return {
+      termBytes: new Uint8Array(this.#bytes.buffer, 0, this.#startOf(size)),
+      termEnds: this.#ends.subarray(0, size),
+      frequencies: this.#frequencies.subarray(0, size),
+      positions: new Uint32Array(this.#positionCount),
+      positionEnds: this.#hashes.subarray(0, size),
+    };
   }
 
   #startOf(term: number): number {

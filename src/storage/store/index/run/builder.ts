@@ -91,21 +91,55 @@ function* writeTerms(writer: RunWriter, analyses: readonly (Analysis | null)[]):
   const { terms, docs } = yield* concatenate(analyses);
   const sorter = new TermSorter(terms);
   yield* sorter.sort();
-  const { order } = sorter;
-  const { frequencies, positions, positionEnds } = terms;
-  const out = writer.positions;
-  for (let at = 0, work = 0; at < order.length; at++) {
-    const entry = order[at]!;
-    const end = positionEnds[entry]!;
-    for (let i = entry === 0 ? 0 : positionEnds[entry - 1]!, previous = 0; i < end; i++) {
-      out.varint(positions[i]! - previous);
-      previous = positions[i]!;
-      if (++work % ITEMS_PER_STEP === 0) yield;
+  const postings = new PostingCopier(writer, terms, docs, sorter);
+  while (postings.copySome()) yield;
+}
+
+/** Writes the sorted entries of a `TermSorter`. V8 compiles this loop far better outside of a generator. */
+class PostingCopier {
+  readonly #writer: RunWriter;
+  readonly #terms: DocumentTerms;
+  readonly #docs: Uint32Array | null;
+  readonly #sorter: TermSorter;
+  /** The next entry of the order, and how many of its positions have been written. */
+  #at = 0;
+  #written = 0;
+
+  constructor(
+    writer: RunWriter,
+    terms: DocumentTerms,
+    docs: Uint32Array | null,
+    sorter: TermSorter,
+  ) {
+    this.#writer = writer;
+    this.#terms = terms;
+    this.#docs = docs;
+    this.#sorter = sorter;
+  }
+
+  /** Takes one step, and returns false after the last. */
+  copySome(): boolean {
+    const writer = this.#writer;
+    const sorter = this.#sorter;
+    const docs = this.#docs;
+    const { order } = sorter;
+    const { frequencies, positions, positionEnds } = this.#terms;
+    const out = writer.positions;
+    for (let left = ITEMS_PER_STEP; this.#at < order.length && left > 0; left--) {
+      const entry = order[this.#at]!;
+      const start = entry === 0 ? 0 : positionEnds[entry - 1]!;
+      const from = start + this.#written;
+      const to = Math.min(positionEnds[entry]!, from + left);
+      for (let i = from; i < to; i++)
+        out.varint(positions[i]! - (i > start ? positions[i - 1]! : 0));
+      left -= to - from;
+      this.#written = to < positionEnds[entry]! ? to - start : 0;
+      if (this.#written > 0) break;
+      writer.addPosting(docs === null ? 0 : docs[entry]!, frequencies[entry]!);
+      if (++this.#at === order.length || sorter.compare(entry, order[this.#at]!) !== 0)
+        writer.endTerm(sorter.term(entry));
     }
-    writer.addPosting(docs?.[entry] ?? 0, frequencies[entry]!);
-    if (at + 1 === order.length || sorter.compare(entry, order[at + 1]!) !== 0)
-      writer.endTerm(sorter.term(entry));
-    if (++work % ITEMS_PER_STEP === 0) yield;
+    return this.#at < order.length;
   }
 }
 

@@ -332,12 +332,27 @@ function decodePostings(
   count: number,
   { docs, frequencies }: Postings,
 ): number {
+  const { buffer } = cursor;
+  let { offset } = cursor;
   let doc = previous;
   for (let i = 0; i < count; i++) {
-    const code = cursor.varint();
+    let code = buffer[offset]!;
+    // In a long list, nearly all numbers have one byte. Those postings are decoded without a branch on
+    // the frequency's flag, which the processor could not predict.
+    const next = offset + 1 < buffer.length ? buffer[offset + 1]! : 0;
+    const flag = code & 1;
+    if ((code | (next & -flag)) < 0x80) {
+      frequencies[i] = 1 + ((next - 1) & -flag);
+      offset += 1 + flag;
+    } else {
+      cursor.offset = offset;
+      code = cursor.varint();
+      frequencies[i] = flag === 0 ? 1 : cursor.varint();
+      offset = cursor.offset;
+    }
     doc += code >>> 1;
     docs[i] = doc;
-    frequencies[i] = (code & 1) === 0 ? 1 : cursor.varint();
   }
+  cursor.offset = offset;
   return doc;
 }
