@@ -4,7 +4,7 @@ import type { ByteKey } from '../../../common/bytes.js';
 import type { Pattern, Query, Schema, TextField } from '../types.js';
 import { queryTooLarge, unescapeText } from './query-lexer.js';
 import { normalize } from './unicode.js';
-import { type StopWords, splitWords, stopWordsOf } from './words.js';
+import { type StopWords, splitWords, stemOf, stopWordsOf } from './words.js';
 
 /** A comparison with a fuzzy word cannot be suspended. */
 const MAX_FUZZY_BYTES = 256;
@@ -93,14 +93,21 @@ export class TextQueries {
     return combine('or', [split, this.#word({ ...shape, text: whole }, true)]);
   }
 
-  /** @param isVerbatim - Applies if only one word is not a stop word. */
+  /**
+   * Stems have no positions, so a phrase cannot match other forms of its words. But unless `isVerbatim`,
+   * its last word may be its stem, so that `t-shirts` finds `T-shirt`.
+   */
   #adjacent(given: readonly ByteKey[], isVerbatim: boolean): Query {
     for (const _ of given) this.#countTerm();
     const words = given.filter((word) => !this.#stopWords.has(word));
-    if (words.length > 1) return { kind: 'phrase', fields: this.#fields, words };
-    return words.length === 0
-      ? IGNORED
-      : this.#word({ kind: 'exact', text: words[0]! }, isVerbatim);
+    const last = words.at(-1);
+    if (last === undefined) return IGNORED;
+    if (words.length === 1) return this.#word({ kind: 'exact', text: last }, isVerbatim);
+    const phrase: Query = { kind: 'phrase', fields: this.#fields, words };
+    const stem = isVerbatim ? last : stemOf(last);
+    if (stem === last) return phrase;
+    const fields = this.#fields.filter(({ isStemmed }) => isStemmed);
+    return combine('or', [phrase, { kind: 'phrase', fields, words: words.with(-1, stem) }]);
   }
 
   #word(pattern: Pattern, isVerbatim = this.#isVerbatim): Query {

@@ -82,3 +82,15 @@ it('pages by a 64-bit ID without skipping a document', async () => {
 it.each(['', ' ', '!!'])('finds nothing for the parameter %j', async (text) => {
   expect(await find([{ s: 'word' }, { s: '' }], '@s:$p', text)).toEqual([]);
 });
+
+it('finds the singular of a word with a hyphen', async () => {
+  const documents = [{ s: 'Cotton T-Shirt' }, { s: 'shirt in size T' }];
+  expect(await find(documents, '$p', 't-shirts')).toEqual(['0']);
+  expect(await find(documents, '$p', 't-shirts', 'VERBATIM')).toEqual([]);
+});
+
+it('finds a phrase at the end of a text with very many words', async () => {
+  const text = Array.from({ length: 40_000 }, (_, i) => `${i} x`).join(' ');
+  const documents = [{ s: `${text} end` }, { s: 'x 39999 end' }];
+  expect(await find(documents, '"39999 x end"')).toEqual(['0']);
+});
