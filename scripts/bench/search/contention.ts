@@ -1,7 +1,9 @@
 /** What a cheap query, FT.INFO and a write to another key take while other clients saturate an index. */
 import { createPrng } from '../../../src/common/prng.js';
 import type { TempCluster } from '../../lib/cluster.js';
+import { markdownTable } from '../../lib/markdown.js';
 import { residentMb } from '../../lib/process.js';
+import { formatFigure, type Results } from '../compare.js';
 import { type CommandArgs, connectPool, isError, type RespClient } from '../resp-client.js';
 import type { BenchContext, Sample } from '../scenario.js';
 import { type Connection, runTraffic } from '../traffic.js';
@@ -26,11 +28,11 @@ export interface Target {
 
 let textCount = 0;
 
-/** Adds documents to the index of products. The texts repeat, or making them would take the servers' CPU. */
-function textWriter(words: number): () => CommandArgs {
+/** Adds documents, by default to the index of products. The texts repeat, or making them would take the servers' CPU. */
+function textWriter(words: number, prefix = 'product:text:'): () => CommandArgs {
   const random = createPrng(words);
   const texts = Array.from({ length: 101 }, () => randomWords(random, words).join(' '));
-  return () => ['HSET', `product:text:${++textCount}`, 'text', texts[textCount % texts.length]!];
+  return () => ['HSET', `${prefix}${++textCount}`, 'text', texts[textCount % texts.length]!];
 }
 
 const broadQuery = () => QUERIES['one common word (44%)'].command;
@@ -40,6 +42,11 @@ const LOADS: Readonly<Record<string, () => Load>> = {
   '16 clients with broad queries': () => ({ clients: 16, nextCommand: broadQuery }),
   '1,000 clients with broad queries': () => ({ clients: 1000, nextCommand: broadQuery }),
   'a bulk load of 2 KB texts': () => ({ clients: 1, pipeline: 100, nextCommand: textWriter(400) }),
+  'the same load without an index': () => ({
+    clients: 1,
+    pipeline: 100,
+    nextCommand: textWriter(400, 'unindexed:'),
+  }),
   '300 writers of 20 KB texts': () => ({ clients: 300, nextCommand: textWriter(4000) }),
 };
 
@@ -102,4 +109,20 @@ export async function* contention(context: BenchContext, target: Target): AsyncG
     await target.settle();
     yield { workload, metrics: await measure(context, target, createLoad()) };
   }
+}
+
+/** Medians, with the 99th percentiles in parentheses. */
+export function contentionSummary(results: Results): string {
+  const names = Object.keys(BYSTANDERS);
+  const rows = Object.keys(LOADS).map((load) => {
+    const value = (metric: string) => results.summary(`beside ${load}`, metric, 'rkv');
+    const ms = (name: string, rank: string) => formatFigure(value(`${name} ${rank} ms`));
+    const errors = names.reduce((sum, name) => sum + value(`${name} errors`), 0);
+    const times = names.map((name) => `${ms(name, 'p50')} (${ms(name, 'p99')})`);
+    return [load, formatFigure(value('ops/s')), ...times, formatFigure(errors)];
+  });
+  return markdownTable(
+    ['Beside', 'Its answers per second', ...names, 'Errors of those three'],
+    rows,
+  );
 }

@@ -4,11 +4,13 @@ import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createPrng } from '../../../src/common/prng.js';
 import { TempCluster } from '../../lib/cluster.js';
+import { markdownTable } from '../../lib/markdown.js';
 import { cpuTimeMs, residentMb, timeMs, waitUntilIdle } from '../../lib/process.js';
+import { formatFigure, type Results } from '../compare.js';
 import { type CommandArgs, connectPool, type RespClient } from '../resp-client.js';
 import { startRedis } from '../resp-servers.js';
 import type { BenchContext, Sample, Scenario } from '../scenario.js';
-import { contention } from './contention.js';
+import { contention, contentionSummary } from './contention.js';
 import {
   createIndex,
   fieldsOf,
@@ -29,7 +31,7 @@ const REDISEARCH_MODULE = '/usr/lib/redis/modules/redisearch.so';
 /** It counts 44,626 matches of a word that 44,624 documents have. */
 const REDISEARCH_TOLERANCE = 0.001;
 const TIMEOUT_MS = 120_000;
-const WARM_UP_MS = 20_000;
+const WARM_UP_MS = 15_000;
 const LOADERS = 4;
 /** The last update restores each document, so that the totals are those of a fresh index. */
 const UPDATE_VERSIONS = [1, 2, 3, 4, 0];
@@ -46,7 +48,7 @@ interface Server {
 const settingsOf = ({ keys, quick, cases }: BenchContext) => ({
   count: keys ?? (quick ? 2000 : 100_000),
   cases,
-  durationMs: quick ? 0 : 1000,
+  durationMs: quick ? 0 : 500,
 });
 
 const isSelected = ({ cases }: BenchContext, phase: string): boolean =>
@@ -165,6 +167,30 @@ async function* onRediSearch(context: BenchContext): AsyncGenerator<Sample> {
   }
 }
 
+function summary(results: Results): string {
+  const columns = [
+    ['rkv', 'fresh', 'rkv'],
+    ['RediSearch', 'fresh', 'RediSearch'],
+    ['rkv, after five updates', 'updated', 'rkv'],
+    ['rkv, eight shards', '8 shards', 'rkv'],
+  ] as const;
+  const row = (label: string, workload: string, metric: string): string[] => [
+    label,
+    ...columns.map(([, phase, system]) =>
+      formatFigure(results.median(`${phase}: ${workload}`, metric, system)),
+    ),
+  ];
+  const queries = markdownTable(
+    ['Milliseconds', ...columns.map(([title]) => title)],
+    [
+      ...Object.keys(QUERIES).map((name) => row(name, name, 'ms')),
+      row('Documents written per second', 'load', 'ops/s'),
+      row('Index ÷ data', 'load', 'index ÷ data'),
+    ],
+  );
+  return `${queries}\n\n${contentionSummary(results)}`;
+}
+
 export const SEARCH_SCENARIO: Scenario = {
   name: 'search',
   description:
@@ -172,5 +198,6 @@ export const SEARCH_SCENARIO: Scenario = {
   requires: ['redis-cli'],
   defaultRounds: 1,
   run: onRkv,
+  summary,
   references: [{ name: 'RediSearch', program: 'redis-server', run: onRediSearch }],
 };
