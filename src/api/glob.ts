@@ -99,6 +99,7 @@ function matches(elements: readonly Element[], text: string, steps: StepBudget):
     if (steps.remaining-- <= 0) steps.remaining = (steps.refill ?? throwTooSlow)();
     const element = elements[p];
     if (element === STAR) {
+      if (p === elements.length - 1) return true;
       star = p++;
       starText = t;
       continue;

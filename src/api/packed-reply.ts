@@ -27,6 +27,21 @@ const DOUBLE = ','.charCodeAt(0);
 const SHORT_COPY_BYTES = 64;
 /** `*2`, CR and LF. */
 const PAIR_HEADER_BYTES = 4;
+/** A safe integer splits at this many digits into two parts that each have 31 bits at most. */
+const LOW_DIGITS = 8;
+const LOW_DIGITS_SCALE = 10 ** LOW_DIGITS;
+
+function countDigits(value: number): number {
+  let digits = 1;
+  for (let limit = 10; limit <= value; limit *= 10) digits++;
+  return digits;
+}
+
+/** Writes a value of up to 31 bits in decimal, padded with zeros. */
+function putDigits(to: Uint8Array, at: number, digits: number, value: number): void {
+  for (let i = digits - 1, rest = value | 0; i >= 0; i--, rest = (rest / 10) | 0)
+    to[at + i] = ZERO + (rest % 10);
+}
 
 function copy(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): number {
   if (end - start > SHORT_COPY_BYTES) to.set(from.subarray(start, end), at);
@@ -65,15 +80,35 @@ export class ReplyPacker {
     putLatin1(ReplyPacker.#out.buffer, at, text);
   }
 
-  /** Adds the second item of a pair, in the shape `pairs`. */
+  /** Adds a number as a bulk string. In the shape `pairs`, it must be the second item of a pair. */
   score(value: number): void {
-    this.text(formatDouble(value));
+    // Many scores are timestamps, for which V8 would use its slow conversion of doubles.
+    if (value < LOW_DIGITS_SCALE || !Number.isSafeInteger(value)) {
+      this.text(formatDouble(value));
+      return;
+    }
+    const low = value % LOW_DIGITS_SCALE;
+    const high = (value - low) / LOW_DIGITS_SCALE;
+    const highDigits = countDigits(high);
+    const at = this.#beginBulk(highDigits + LOW_DIGITS);
+    putDigits(ReplyPacker.#out.buffer, at, highDigits, high);
+    putDigits(ReplyPacker.#out.buffer, at + highDigits, LOW_DIGITS, low);
   }
 
   /** Adds an array of the next `length` values. */
   array(length: number): void {
     this.#header(ARRAY, length, 0);
     this.#itemCount -= length;
+  }
+
+  /** Adds an array of another reply's items. */
+  nest({ itemCount, valueCount, chunks }: PackedReply): void {
+    this.#header(ARRAY, itemCount, 0);
+    this.#valueCount += valueCount;
+    for (const chunk of chunks) {
+      const at = ReplyPacker.#out.advance(chunk.length);
+      ReplyPacker.#out.buffer.set(chunk, at);
+    }
   }
 
   take(shape: PackedShape): PackedReply {
@@ -91,13 +126,11 @@ export class ReplyPacker {
 
   /** Returns the offset after the header, where it leaves room for `bodyBytes`. */
   #header(type: number, length: number, bodyBytes: number): number {
-    let digits = 1;
-    for (let limit = 10; limit <= length; limit *= 10) digits++;
+    const digits = countDigits(length);
     const at = ReplyPacker.#out.advance(digits + 3 + bodyBytes);
     const { buffer } = ReplyPacker.#out;
     buffer[at] = type;
-    for (let i = digits, rest = length; i > 0; i--, rest = (rest / 10) | 0)
-      buffer[at + i] = ZERO + (rest % 10);
+    putDigits(buffer, at + 1, digits, length);
     buffer[at + digits + 1] = CR;
     buffer[at + digits + 2] = LF;
     this.#itemCount++;

@@ -20,10 +20,6 @@ const COMBINED_BYTES_PER_STEP = 2;
 const WINDOW_BYTES = 16 * 1024;
 /** With many operands, windows are smaller, to keep this much in memory. */
 const MAX_OPERAND_BYTES = 16 * 1024 * 1024;
-const POPCOUNT = Uint8Array.from(
-  { length: 256 },
-  (_, byte) => byte.toString(2).replaceAll('0', '').length,
-);
 
 function openString(txn: Txn, name: Uint8Array): Key {
   const key = txn.key(name);
@@ -80,14 +76,23 @@ function* segmentsIn(txn: Txn, key: Key, { first, last }: BitRange): Generator<P
   }
 }
 
+/** Counts the bits that are set among 32, by adding neighboring groups of 1, 2 and 4 bits, and then the bytes. */
+function popCount(word: number): number {
+  const pairs = word - ((word >>> 1) & 0x5555_5555);
+  const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
+  return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
+}
+
 function countBits(txn: Txn, key: Key, range: BitRange): number {
   let count = 0;
   for (const { offset, bytes } of segmentsIn(txn, key, range)) {
-    for (let i = 0; i < bytes.length; i++) {
-      // Only a segment's first and last byte can be partly outside the range.
-      const mask = i === 0 || i === bytes.length - 1 ? byteMask(offset + i, range) : 0xff;
-      count += POPCOUNT[(bytes[i] as number) & mask] as number;
-    }
+    const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    // Only a segment's first and last byte can be partly outside the range.
+    count += popCount((bytes[0] as number) & byteMask(offset, range));
+    let i = 1;
+    for (; i + 4 < bytes.length; i += 4) count += popCount(words.getInt32(i));
+    for (; i < bytes.length; i++)
+      count += popCount((bytes[i] as number) & byteMask(offset + i, range));
   }
   return count;
 }

@@ -26,7 +26,7 @@ import { type Args, type CommandSpec, rkvCommand } from '../spec/spec.js';
 import { RDB_VERSIONS } from '../types/rdb/rdb-object.js';
 import { encodeString, type RdbReader } from '../types/rdb/rdb-strings.js';
 import { openPayload, toPayload } from './dump.js';
-import { filterByGlob } from './scan-options.js';
+import { chargedGlob } from './scan-options.js';
 import { callSpec, SCRIPTING, splitKeys, WRITES_IN_RO } from './scripting.js';
 
 export const FETCH_FUNCTIONS = 'rkv.functions';
@@ -193,10 +193,8 @@ function listLibraries(txn: Txn, args: Args): Reply {
     } else throw badArgument('Unknown argument', arg(args, i));
   }
   const all = new FunctionStore(txn).list();
-  const lowercase = pattern && bulk(toByteKey(pattern).toLowerCase());
-  const wanted = lowercase
-    ? filterByGlob(txn, all, lowercase, ({ name }) => name.toLowerCase())
-    : all;
+  const matches = pattern && chargedGlob(txn, bulk(toByteKey(pattern).toLowerCase()));
+  const wanted = matches ? all.filter(({ name }) => matches(name.toLowerCase())) : all;
   return wanted.map((library) =>
     record({
       library_name: bulk(library.name),

@@ -38,6 +38,8 @@ const TOO_FEW_VERTICES = new CommandError('ERR GEOSEARCH BYPOLYGON must have at 
 
 /** The cost of decoding a member and computing its distance. */
 const CANDIDATE_STEPS = 40;
+/** The further cost of a member that matches. */
+const MATCH_STEPS = 30;
 /** The further cost of a member for each edge of a polygon. */
 const EDGE_STEPS = 0.5;
 /** The cost of formatting a distance, a hash or a pair of coordinates. */
@@ -87,10 +89,8 @@ const describeMembers =
   (txn, args) => {
     const set = openSortedSet(txn, args);
     txn.charge(args.length * DETAIL_STEPS);
-    return args.slice(1).map((member) => {
-      const point = memberPoint(set, member);
-      return point === null ? missing : describe(point);
-    });
+    const scores = set.scores(args.slice(1));
+    return scores.map((score) => (score === null ? missing : describe(toPoint(score))));
   };
 
 // Searches.
@@ -257,6 +257,8 @@ function findMatches(txn: Txn, set: SortedSet, search: Search): Match[] {
   const direction = search.direction || Number(count < Infinity && !takesAny);
   const matches: Match[] = [];
   let bytes = 0;
+  /** The distance of the last of the best `count` matches, once they have been sorted. */
+  let cutoff: number | null = null;
   const keepBest = (): Match[] => {
     if (direction === 0) return matches;
     txn.charge(sortSteps(matches.length));
@@ -264,19 +266,24 @@ function findMatches(txn: Txn, set: SortedSet, search: Search): Match[] {
     for (const { member } of matches.splice(count)) bytes -= MATCH_BYTES + member.length;
     return matches;
   };
+  const hasEnough = (): boolean => takesAny && matches.length === count;
+  const rankOf = (score: number): number => set.rank(scorePosition(score, 'before'));
   for (const [min, max] of coveringRanges(area)) {
-    const rankOf = (score: number): number => set.rank(scorePosition(score, 'before'));
-    for (const { member, score } of set.select(rankOf(min), rankOf(max))) {
+    set.forEach(rankOf(min), rankOf(max), (score, readMember) => {
       txn.charge(candidateSteps);
       const meters = distanceWithin(area, toPoint(score));
-      if (meters === null) continue;
+      // A later match loses a tie, so one that is no better than the last of the best is never needed.
+      if (meters === null || (cutoff !== null && direction * (meters - cutoff) >= 0)) return true;
+      const member = readMember();
       matches.push({ member, score, meters });
       bytes += MATCH_BYTES + member.length;
+      txn.charge(MATCH_STEPS);
       txn.checkSize(bytes);
-      if (takesAny && matches.length === count) return keepBest();
       // This bounds the memory and the sorting by COUNT instead of by the area's population.
-      if (matches.length > 4 * count) keepBest();
-    }
+      if (matches.length > 4 * count) cutoff = (keepBest().at(-1) as Match).meters;
+      return !hasEnough();
+    });
+    if (hasEnough()) break;
   }
   return keepBest();
 }

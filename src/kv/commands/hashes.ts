@@ -6,19 +6,18 @@ import { toByteKey } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/time.js';
 import { LONG_DOUBLE_ZERO } from '../encodings/long-double.js';
-import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, wrongArity } from '../handler/errors.js';
+import { itemParts } from '../handler/range-reply.js';
 import { toUnixTime } from '../handler/time.js';
 import { type Element, HASH, type Txn } from '../handler/txn.js';
 import { arg, atLeastArg, int64Arg, optionToken, randomCountArgs } from '../spec/args.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
+import { decodeMember, packNamedMember } from '../types/element-names.js';
 import {
   decodeField,
   type Field,
   type FieldParts,
   Hash,
-  inInsertionOrder,
-  type NamedField,
   toNamedField,
 } from '../types/hash.js';
 import { randomMembers } from '../types/sample.js';
@@ -41,9 +40,6 @@ const FIELD_NOT_A_FLOAT = new CommandError('ERR hash value is not a float', 'NOT
 
 /** Opens the hash that the first argument names. */
 const openHash = (txn: Txn, args: Args): Hash => new Hash(txn, txn.key(arg(args, 0)));
-
-const fieldName = ({ name }: NamedField): Uint8Array => name;
-const fieldPair = ({ name, value }: NamedField): Uint8Array[] => [name, value];
 
 /** Returns the number of new fields. */
 function setFields(txn: Txn, args: Args, name: string): number {
@@ -94,7 +90,10 @@ const listCommand = (name: string, summary: string, parts: FieldParts): CommandS
   since: '2.0.0',
   complexity: 'O(N) with N fields in the hash',
   summary,
-  handler: (txn, args) => openHash(txn, args).reply(parts),
+  handler(txn, args) {
+    const hash = openHash(txn, args);
+    return txn.replyWithRange(hash.key, hash.rangeReply(parts));
+  },
 });
 
 // Field expiry (Redis 7.4), plus HGETEX, HSETEX and HGETDEL (Redis 8.0).
@@ -290,8 +289,12 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(log N) per field',
     summary: 'Returns the values of several fields.',
     handler(txn, args) {
-      const hash = openHash(txn, args);
-      return mapToReplies(txn, args.slice(1), (field) => hash.get(field)?.value ?? null);
+      let bytes = 0;
+      return openHash(txn, args).mapFields(args.slice(1), (field) => {
+        bytes += field?.value.length ?? 0;
+        txn.checkSize(bytes);
+        return field?.value ?? null;
+      });
     },
   },
   listCommand('hgetall', 'Returns all fields and values.', 'both'),
@@ -391,10 +394,8 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     summary: 'Iterates over the fields of a hash.',
     differs: 'COUNT defaults to 128. Cursors are valid on any node.',
     handler: (txn, args) =>
-      scanMembers(txn, args, HASH, (elements, { noValues }) =>
-        inInsertionOrder(elements.map(toNamedField))
-          .filter(({ expiresAt }) => !txn.isExpired(expiresAt))
-          .flatMap((field) => (noValues ? [field.name] : fieldPair(field))),
+      scanMembers(txn, args, HASH, (key, { noValues }) =>
+        new Hash(txn, key).rangeReply(noValues ? 'names' : 'both'),
       ),
   },
   {
@@ -409,9 +410,13 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
       const options = args.length === 1 ? null : randomCountArgs(args, 'WITHVALUES');
       const { key, length } = openHash(txn, args);
       const isLive = ({ value }: Element) => !txn.isExpired(decodeField(value).expiresAt);
-      const sample = randomMembers(txn, key, length, options?.count ?? 1, isLive).map(toNamedField);
-      if (options === null) return sample.map(fieldName)[0] ?? null;
-      return options.hasOption ? pairsReply(sample.flatMap(fieldPair)) : sample.map(fieldName);
+      const sample = randomMembers(txn, key, length, options?.count ?? 1, isLive);
+      if (options === null) return sample.map(({ name }) => decodeMember(name))[0] ?? null;
+      if (!options.hasOption)
+        return txn.replyWithParts(itemParts(txn, 'array', sample, packNamedMember));
+      const items: Uint8Array[] = [];
+      for (const { name, value } of sample.map(toNamedField)) items.push(name, value);
+      return pairsReply(items);
     },
   },
   expireCommand('hexpire', 'EX'),

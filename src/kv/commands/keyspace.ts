@@ -33,7 +33,7 @@ import {
   type KeyspacePlan,
   rkvCommand,
 } from '../spec/spec.js';
-import { filterByGlob, parseCursor, parseScanOptions } from './scan-options.js';
+import { chargedGlob, parseCursor, parseScanOptions } from './scan-options.js';
 
 function integerAtLeast(args: Args, index: number, min: number): number {
   const value = integerArg(args, index);
@@ -177,18 +177,8 @@ function pickRandomKey(replies: readonly Reply[]): Reply {
   return null;
 }
 
-/** A glob's budget is meant for a page of this many names. */
-const KEYS_PER_MATCH = 1000;
-
-function matchKeys(txn: Txn, keys: readonly ByteKey[], pattern: Uint8Array | null): Uint8Array[] {
-  const found: Uint8Array[] = [];
-  for (let i = 0; i < keys.length; i += KEYS_PER_MATCH) {
-    const page = keys.slice(i, i + KEYS_PER_MATCH);
-    for (const key of pattern === null ? page : filterByGlob(txn, page, pattern, (name) => name))
-      found.push(fromByteKey(key));
-  }
-  return found;
-}
+const matchKeys = (txn: Txn, keys: readonly ByteKey[], pattern: Uint8Array | null): Uint8Array[] =>
+  (pattern === null ? keys : keys.filter(chargedGlob(txn, pattern))).map(fromByteKey);
 
 function patternPrefix(txn: Txn, pattern: Uint8Array | null): ByteKey {
   txn.charge(pattern?.length ?? 0);

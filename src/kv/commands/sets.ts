@@ -3,6 +3,7 @@
 import { setReply } from '../../api/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { KeyspaceEvent } from '../handler/events.js';
+import { itemParts } from '../handler/range-reply.js';
 import { type Element, type Key, SET, type Txn } from '../handler/txn.js';
 import {
   arg,
@@ -15,17 +16,16 @@ import {
   signedCountArg,
 } from '../spec/args.js';
 import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from '../spec/spec.js';
-import { decodeMember, memberName } from '../types/element-names.js';
+import { decodeMember, memberName, packNamedMember } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
 import {
   addToSet,
-  decodeMembers,
   difference,
   inRedisOrder,
   intersection,
+  membersReply,
   removeFromSet,
   renumberAsNewSet,
-  replyWithMembers,
   toSetElement,
   union,
 } from '../types/set.js';
@@ -53,8 +53,8 @@ const changeMembers =
   };
 
 function smismember(txn: Txn, args: Args): number[] {
-  const key = openSet(txn, args);
-  return args.slice(1).map((member) => Number(key.element(memberName(member)) !== null));
+  const names = args.slice(1).map(memberName);
+  return openSet(txn, args).mapElements(names, (value) => Number(value !== null));
 }
 
 const OPERATIONS = {
@@ -84,8 +84,10 @@ const combineCommand = (name: OperationName): CommandSpec => ({
   since: '1.0.0',
   complexity: OPERATIONS[name].complexity,
   summary: OPERATIONS[name].summary,
-  handler: (txn, args) =>
-    setReply(decodeMembers(OPERATIONS[name].evaluate(openSets(txn, args), txn))),
+  handler(txn, args) {
+    const elements = inRedisOrder(OPERATIONS[name].evaluate(openSets(txn, args), txn));
+    return txn.replyWithParts(itemParts(txn, 'set', elements, packNamedMember));
+  },
 });
 
 const storeCommand = (name: `${OperationName}store`, operation: OperationName): CommandSpec => ({
@@ -145,7 +147,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(log N)',
     summary: 'Tests whether a set contains a member.',
-    handler: (txn, args) => smismember(txn, args)[0] as number,
+    handler: (txn, args) => Number(openSet(txn, args).element(memberName(arg(args, 1))) !== null),
   },
   {
     name: 'smismember',
@@ -165,7 +167,10 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(N) with N members',
     summary: 'Lists the members of a set.',
-    handler: (txn, args) => replyWithMembers(txn, openSet(txn, args)),
+    handler(txn, args) {
+      const key = openSet(txn, args);
+      return txn.replyWithRange(key, membersReply(key));
+    },
   },
   {
     name: 'smove',
@@ -222,8 +227,9 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
       if (args.length > 2) throw SYNTAX_ERROR;
       const count = args.length === 1 ? 1 : signedCountArg(args, 1);
       const key = openSet(txn, args);
-      const members = randomMembers(txn, key, key.elementCount, count).map(toMember);
-      return args.length === 1 ? (members[0] ?? null) : members;
+      const sample = randomMembers(txn, key, key.elementCount, count);
+      if (args.length === 1) return sample.map(toMember)[0] ?? null;
+      return txn.replyWithParts(itemParts(txn, 'array', sample, packNamedMember));
     },
   },
   {
@@ -234,7 +240,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     since: '2.8.0',
     complexity: 'O(log N + M) with M members per page',
     summary: 'Returns a page of the members of a set.',
-    handler: (txn, args) => scanMembers(txn, args, SET, decodeMembers),
+    handler: (txn, args) => scanMembers(txn, args, SET, membersReply),
   },
   combineCommand('sunion'),
   combineCommand('sinter'),

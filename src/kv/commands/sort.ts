@@ -1,8 +1,9 @@
 /** SORT and SORT_RO. */
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { parseSafeInteger } from '../../common/decimal.js';
 import { parseLenientDouble } from '../encodings/strtod.js';
-import { BYTES_PER_STEP, ELEMENT_SCAN_STEPS, sortSteps } from '../handler/budget.js';
-import { mapToReplies } from '../handler/bulk.js';
+import { BYTES_PER_STEP, ELEMENT_SCAN_STEPS } from '../handler/budget.js';
+import { inNameOrder, inScoreOrder, mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { HASH, type Key, SET, STRING, type Txn, ZSET } from '../handler/txn.js';
 import { type Access, scanPrefix } from '../spec/access.js';
@@ -17,6 +18,9 @@ const BAD_WEIGHT = new CommandError(
   "ERR One or more scores can't be converted into double",
   'NOT_FLOAT',
 );
+
+/** The cost of parsing a weight that is not a plain integer. */
+const PARSE_STEPS = 60;
 
 class SortOptions {
   descending = false;
@@ -80,31 +84,43 @@ function readElements(key: Key, offset = 0, count = Infinity, reverse = false): 
   return reverse ? source.slice(length - end, length - start).reverse() : source.slice(start, end);
 }
 
-function numericWeight(weight: Uint8Array | null): number {
-  const parsed = parseLenientDouble(weight ?? EMPTY_BYTES);
+function numericWeight(txn: Txn, weight: Uint8Array | null): number {
+  const integer = weight === null ? 0 : parseSafeInteger(weight, -Infinity);
+  if (integer !== null) return integer;
+  txn.charge(PARSE_STEPS);
+  const parsed = parseLenientDouble(weight as Uint8Array);
   if (parsed === null || parsed.isOutOfRange) throw BAD_WEIGHT;
   return parsed.value;
 }
 
+/** In either direction, equal items keep their order. */
 function sortElements(txn: Txn, key: Key, options: SortOptions): Uint8Array[] {
   const { by, alpha, descending, offset, count } = options;
   const elements = readElements(key);
-  txn.charge(sortSteps(elements.length));
+  if (descending) elements.reverse();
   const comparisons = Math.log2(elements.length + 1);
   let weightBytes = 0;
-  const items = elements.map((element) => {
+  const weightOf = (element: Uint8Array): Uint8Array | null => {
     const weight = by === null ? element : lookUp(txn, by, element);
     weightBytes += weight?.length ?? 0;
     txn.checkSize(weightBytes);
     txn.charge((comparisons * (weight?.length ?? 0)) / BYTES_PER_STEP);
-    // With ALPHA, a missing weight sorts before an empty one.
-    return alpha
-      ? { element, score: Number(weight !== null), text: weight ?? EMPTY_BYTES }
-      : { element, score: numericWeight(weight), text: element };
+    return weight;
+  };
+  const withName = (element: Uint8Array) => {
+    const weight = weightOf(element);
+    // A missing weight sorts before an empty one.
+    return { element, name: weight === null ? '' : `\0${toByteKey(weight)}` };
+  };
+  const withScore = (element: Uint8Array) => ({
+    element,
+    score: numericWeight(txn, weightOf(element)),
   });
-  const direction = descending ? -1 : 1;
-  items.sort((a, b) => direction * (a.score - b.score || Buffer.compare(a.text, b.text)));
-  return items.slice(offset, offset + count).map(({ element }) => element);
+  const items = alpha
+    ? inNameOrder(txn, elements.map(withName))
+    : inScoreOrder(txn, elements.map(withScore), (a, b) => Buffer.compare(a.element, b.element));
+  const sorted = items.map(({ element }) => element);
+  return (descending ? sorted.reverse() : sorted).slice(offset, offset + count);
 }
 
 function selectElements(txn: Txn, key: Key, options: SortOptions): Uint8Array[] {

@@ -1,13 +1,13 @@
 /** Sorted-set commands. Arguments and keys are checked in Redis's order, so that errors match. */
 
-import { bulk, doubleReply, NULL_ARRAY, pairsReply, type Reply } from '../../api/reply.js';
+import type { ReplyPacker } from '../../api/packed-reply.js';
+import { doubleReply, NULL_ARRAY, pairsReply, type Reply } from '../../api/reply.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
-import { formatDouble } from '../../common/double.js';
 import { parseLenientDouble } from '../encodings/strtod.js';
-import { sortSteps } from '../handler/budget.js';
-import { inNameOrder } from '../handler/bulk.js';
+import { inNameOrder, inScoreOrder } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR, wrongArity } from '../handler/errors.js';
 import type { KeyspaceEvent } from '../handler/events.js';
+import { itemParts } from '../handler/range-reply.js';
 import { type Element, type Key, SET, type Txn, ZSET } from '../handler/txn.js';
 import {
   arg,
@@ -24,15 +24,9 @@ import {
   randomCountArgs,
 } from '../spec/args.js';
 import { type Args, type CommandSpec, flagsAndAcl, type Handler, KEY_SPECS } from '../spec/spec.js';
-import { decodeMember } from '../types/element-names.js';
+import { decodeMember, memberText, packNamedMember } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
-import {
-  difference,
-  intersection,
-  MAX_LISTPACK_MEMBERS,
-  memberCount,
-  memberElements,
-} from '../types/set.js';
+import { difference, intersection, memberCount, operandElements } from '../types/set.js';
 import {
   AFTER_ALL_MEMBERS,
   decodeScore,
@@ -42,6 +36,7 @@ import {
   type ScoredMember,
   type ScoredName,
   SortedSet,
+  scanReply,
   scorePosition,
   type Traversal,
   toScoredName,
@@ -74,21 +69,21 @@ export const openSortedSet = (txn: Txn, args: Args): SortedSet =>
 const recordScore = (value: Uint8Array): number =>
   value.length < SCORE_BYTES ? 1 : decodeScore(value);
 const scoreRecord = ({ name, value }: Element): ScoredName => ({ name, score: recordScore(value) });
-const toScoredMember = ({ name, score }: ScoredName): ScoredMember => ({
-  member: decodeMember(name),
-  score,
-});
 
 const scoreReply = (score: number | null): Reply => (score === null ? null : doubleReply(score));
 const entryReply = ({ member, score }: ScoredMember): Reply[] => [member, doubleReply(score)];
 
-function entriesReply(entries: readonly ScoredMember[], withScores: boolean): Reply {
-  if (!withScores) return entries.map(({ member }) => member);
-  // `flatMap` would take a third of the time of a large ZRANGE.
-  const items: Reply[] = [];
-  for (const { member, score } of entries) items.push(member, doubleReply(score));
-  return pairsReply(items);
+function packScoredMember(entry: ScoredName, out: ReplyPacker): void {
+  packNamedMember(entry, out);
+  out.score(entry.score);
 }
+
+const replyWithEntries = (txn: Txn, entries: readonly ScoredName[], withScores: boolean): Reply =>
+  txn.replyWithParts(
+    withScores
+      ? itemParts(txn, 'pairs', entries, packScoredMember)
+      : itemParts(txn, 'array', entries, packNamedMember),
+  );
 
 // Individual members.
 
@@ -172,9 +167,6 @@ const rankCommand = (name: string, first: 'lowest' | 'highest'): CommandSpec => 
   },
 });
 
-const byScoreAndMember = (a: ScoredMember, b: ScoredMember): number =>
-  a.score - b.score || Buffer.compare(a.member, b.member);
-
 function popEntries(set: SortedSet, end: 'MIN' | 'MAX', count: number): ScoredMember[] {
   const { size } = set;
   const taken = Math.min(count, size);
@@ -198,7 +190,9 @@ const popCommand = (name: string, end: 'MIN' | 'MAX'): CommandSpec => ({
     if (args.length > 2) throw SYNTAX_ERROR;
     const count = args.length === 1 ? 1 : atLeastArg(args, 1, 0, NEGATIVE_COUNT);
     const entries = popEntries(openSortedSet(txn, args), end, count);
-    return args.length === 1 ? entries.flatMap(entryReply) : entriesReply(entries, true);
+    const items: Reply[] = [];
+    for (const entry of entries) items.push(...entryReply(entry));
+    return args.length === 1 ? items : pairsReply(items);
   },
 });
 
@@ -410,12 +404,10 @@ const inputScore = ({ aggregate }: Combination, record: Uint8Array): number =>
 
 function scoredUnion(combination: Combination, txn: Txn): ScoredName[] {
   const aggregate = AGGREGATES[combination.aggregate];
-  const all = weightedSources(combination).flatMap(({ key, weight }) =>
-    memberElements(key).map(({ name, value }) => ({
-      name,
-      score: zeroIfNaN(weight * inputScore(combination, value)),
-    })),
-  );
+  const all: { readonly name: ByteKey; score: number }[] = [];
+  for (const { key, weight } of weightedSources(combination))
+    for (const { name, value } of operandElements(key))
+      all.push({ name, score: zeroIfNaN(weight * inputScore(combination, value)) });
   const totals: typeof all = [];
   for (const entry of inNameOrder(txn, all, combination.keys.length)) {
     const total = totals.at(-1);
@@ -426,14 +418,24 @@ function scoredUnion(combination: Combination, txn: Txn): ScoredName[] {
 }
 
 function scoredIntersection(combination: Combination): ScoredName[] {
-  const sources = weightedSources(combination);
-  return intersection(combination.keys).map(({ name }) => {
-    const [first = 0, ...others] = sources.map(
-      ({ key, weight }) => weight * inputScore(combination, key.element(name) as Uint8Array),
+  const aggregate = AGGREGATES[combination.aggregate];
+  const totals = intersection(combination.keys).map(({ name }) => ({ name, score: 0 }));
+  const names = totals.map(({ name }) => name);
+  for (const [i, { key, weight }] of weightedSources(combination).entries()) {
+    const scores = key.mapElements(
+      names,
+      (value) => weight * inputScore(combination, value as Uint8Array),
     );
-    return { name, score: others.reduce(AGGREGATES[combination.aggregate], zeroIfNaN(first)) };
-  });
+    for (const [at, total] of totals.entries()) {
+      const score = scores[at] as number;
+      total.score = i === 0 ? zeroIfNaN(score) : aggregate(total.score, score);
+    }
+  }
+  return totals;
 }
+
+const compareMembers = (a: ScoredName, b: ScoredName): number =>
+  memberText(a.name) < memberText(b.name) ? -1 : 1;
 
 const OPERATIONS = {
   zunion: { options: ['WEIGHTS', 'AGGREGATE'], evaluate: scoredUnion },
@@ -454,10 +456,8 @@ const combineCommand = (name: OperationName, complexity: string, summary: string
   handler(txn, args) {
     const { options, evaluate } = OPERATIONS[name];
     const combination = combinationArgs(txn, args, name, [...options, 'WITHSCORES']);
-    const entries = evaluate(combination, txn).map(toScoredMember);
-    txn.charge(sortSteps(entries.length));
-    entries.sort(byScoreAndMember);
-    return entriesReply(entries, combination.withScores);
+    const entries = inScoreOrder(txn, evaluate(combination, txn), compareMembers);
+    return replyWithEntries(txn, entries, combination.withScores);
   },
 });
 
@@ -550,10 +550,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     since: '6.2.0',
     complexity: 'O(log N) per member',
     summary: 'Looks up the scores of several members.',
-    handler(txn, args) {
-      const set = openSortedSet(txn, args);
-      return args.slice(1).map((member) => scoreReply(set.score(member)));
-    },
+    handler: (txn, args) => openSortedSet(txn, args).scores(args.slice(1)).map(scoreReply),
   },
   rankCommand('zrank', 'lowest'),
   rankCommand('zrevrank', 'highest'),
@@ -568,10 +565,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const count = args.length === 1 ? 1 : randomCountArgs(args, 'WITHSCORES').count;
       const { key, size } = openSortedSet(txn, args);
-      const entries = randomMembers(txn, key, size, count).map(scoreRecord).map(toScoredMember);
-      return args.length === 1
-        ? (entries[0]?.member ?? null)
-        : entriesReply(entries, args.length === 3);
+      const sample = randomMembers(txn, key, size, count);
+      if (args.length === 1) return sample.map(({ name }) => decodeMember(name))[0] ?? null;
+      return replyWithEntries(txn, sample.map(scoreRecord), args.length === 3);
     },
   },
   {
@@ -583,12 +579,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(log N + M) with M members per page',
     summary: 'Returns a page of members and their scores.',
     handler: (txn, args) =>
-      scanMembers(txn, args, ZSET, (elements, { noValues }) => {
-        const entries = elements.map(scoreRecord).map(toScoredMember);
-        if (entries.length <= MAX_LISTPACK_MEMBERS) entries.sort(byScoreAndMember);
-        if (noValues) return entries.map(({ member }) => member);
-        return entries.flatMap(({ member, score }) => [member, bulk(formatDouble(score))]);
-      }),
+      scanMembers(txn, args, ZSET, (key, { noValues }) => scanReply(key, !noValues)),
   },
   popCommand('zpopmin', 'MIN'),
   popCommand('zpopmax', 'MAX'),

@@ -11,6 +11,7 @@ import {
   type KeyReport,
   logMessage,
   NULL_ARRAY,
+  type PackedReply,
   type Reply,
   replyBytes,
   type ScriptLogLevel,
@@ -45,8 +46,8 @@ import {
   collectParts,
   estimateSteps,
   type RangeReply,
-  rangeItems,
   rangeParts,
+  unpackParts,
 } from '../handler/range-reply.js';
 import type { ReplyStream } from '../handler/reply-stream.js';
 import type { TxnSource } from '../handler/source.js';
@@ -309,18 +310,27 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   replyWithRange(key: Key, range: RangeReply): Reply {
-    const { source, replyStream } = this;
-    if (replyStream !== undefined) return replyStream.parts(rangeParts(this, key, range));
-    const steps = estimateSteps(range, key);
-    const isPacked = source.packsReplies === true && this.undoLog === null;
-    if (isPacked && range.orderBy === undefined)
-      source.deferIfLong?.((key as BufferedKey).ref, range, steps);
-    // A range that exceeds the budget ends the run before it is copied.
-    this.charge(steps);
-    this.steps -= Math.ceil(steps);
-    return isPacked
-      ? joinPacked(collectParts(this, rangeParts(this, key, range)))
-      : withShape(range.shape, rangeItems(this, key, range));
+    if (this.replyStream === undefined) {
+      const steps = estimateSteps(range, key);
+      if (this.#mayPackReply && range.orderBy === undefined)
+        this.source.deferIfLong?.((key as BufferedKey).ref, range, steps);
+      // A range that exceeds the budget ends the run before it is copied.
+      this.charge(steps);
+      this.steps -= Math.ceil(steps);
+    }
+    return this.replyWithParts(rangeParts(this, key, range));
+  }
+
+  replyWithParts(lazyParts: Iterable<PackedReply>): Reply {
+    if (this.replyStream !== undefined) return this.replyStream.parts(lazyParts);
+    const parts = collectParts(this, lazyParts);
+    if (this.#mayPackReply) return joinPacked(parts);
+    return withShape((parts[0] as PackedReply).shape, unpackParts(this, parts));
+  }
+
+  /** The reply of a nested command, which has an undo log, is read by the handler that has called it. */
+  get #mayPackReply(): boolean {
+    return this.source.packsReplies === true && this.undoLog === null;
   }
 
   call(command: Command): Reply {

@@ -65,6 +65,8 @@ const NO_PATCHES: readonly Patch[] = [];
 const MAX_VISITED_CELLS = 2048;
 /** Larger values are out of line, so searching a leaf does not pass over them. */
 const MAX_CELL_BYTES = 2048;
+/** The cost of a lookup that continues from the one before, apart from its pages. */
+const NEXT_LOOKUP_STEPS = 25;
 /** The cost of adding a leaf to a tree, apart from its cells and bytes. */
 const LEAF_COPY_STEPS = 300;
 const CELL_COPY_STEPS = 6;
@@ -359,6 +361,26 @@ export class BufferedKey implements Key {
     return value;
   }
 
+  mapElements<T>(names: readonly ByteKey[], toResult: (value: Uint8Array | null) => T): T[] {
+    const txn = this.#txn;
+    txn.charge(ELEMENT_LOOKUP_STEPS + names.length * NEXT_LOOKUP_STEPS);
+    const tree = this.#tree();
+    if (tree === null) return names.map(() => toResult(null));
+    const results = new Array<T>(names.length);
+    const lookups = inNameOrder(
+      txn,
+      names.map((name, index) => ({ name, index })),
+    );
+    tree.expectedLookups = lookups;
+    for (const { name, index } of lookups) {
+      const value = tree.get(name);
+      txn.charge(nameSteps(name) + (value?.length ?? 0) / BYTES_PER_STEP);
+      results[index] = toResult(value);
+    }
+    tree.expectedLookups = null;
+    return results;
+  }
+
   rank(name: ByteKey): number {
     this.#txn.charge(ELEMENT_LOOKUP_STEPS + nameSteps(name));
     return this.#tree()?.rank(name) ?? 0;
@@ -378,8 +400,8 @@ export class BufferedKey implements Key {
     }
   }
 
-  slice(start: number, end: number, reverse = false): Element[] {
-    this.#chargeSlice(start, end);
+  slice(start: number, end: number, reverse = false, stepsEach?: number): Element[] {
+    this.#chargeSlice(start, end, stepsEach);
     const elements: Element[] = [];
     let bytes = 0;
     for (const element of this.#tree()?.select(start, end, reverse) ?? []) {
@@ -532,9 +554,9 @@ export class BufferedKey implements Key {
     };
   }
 
-  #chargeSlice(start: number, end: number): void {
+  #chargeSlice(start: number, end: number, stepsEach = ELEMENT_SCAN_STEPS): void {
     const count = Math.max(Math.min(end, this.elementCount) - start, 0);
-    this.#txn.charge(ELEMENT_LOOKUP_STEPS + count * ELEMENT_SCAN_STEPS);
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS + count * stepsEach);
   }
 
   #otherKey(key: Key): BufferedKey {

@@ -9,6 +9,11 @@ import type { Named, Txn } from './txn.js';
 const SAFE_BITS = 53;
 /** Fewer items are sorted by comparing them. */
 const MIN_NUMERIC_SORT = 64;
+/** So are items in this many ascending runs, which V8 only has to merge. */
+const MAX_MERGED_RUNS = 4;
+
+/** A native comparison costs about a sixth of a call of a comparator. */
+const numericSortSteps = (count: number): number => sortSteps(count) / 6;
 
 const compareNames = (a: Named, b: Named): number =>
   a.name === b.name ? 0 : a.name < b.name ? -1 : 1;
@@ -25,9 +30,54 @@ export function inNameOrder<T extends Named>(
   runCount = items.length,
 ): readonly T[] {
   if (items.every(({ name }, i) => i === 0 || (items[i - 1] as T).name <= name)) return items;
-  const longNameSteps = items.reduce((sum, { name }) => sum + nameSteps(name), 0);
-  txn.charge((items.length / runCount) * sortSteps(runCount) + longNameSteps);
-  return items.length < MIN_NUMERIC_SORT ? items.toSorted(compareNames) : sortNumerically(items);
+  txn.charge(items.reduce((sum, { name }) => sum + nameSteps(name), 0));
+  if (items.length >= MIN_NUMERIC_SORT && runCount > MAX_MERGED_RUNS)
+    return sortNumerically(txn, items);
+  txn.charge((items.length / runCount) * sortSteps(runCount));
+  return items.toSorted(compareNames);
+}
+
+/**
+ * Returns items by ascending score, which must not be NaN. It sorts the scores alone, which a typed array
+ * does natively, and then finds each item's place among them. Equal items keep their order.
+ */
+export function inScoreOrder<T extends { readonly score: number }>(
+  txn: Pick<Txn, 'charge'>,
+  items: readonly T[],
+  breakTie: (a: T, b: T) => number,
+): T[] {
+  txn.charge(numericSortSteps(items.length));
+  const scores = new Float64Array(items.length);
+  for (let i = 0; i < items.length; i++) scores[i] = (items[i] as T).score;
+  scores.sort();
+  const sorted = items.slice();
+  /** The number of items with each score, at the index of the first. */
+  const counts = new Uint32Array(items.length);
+  for (const item of items) {
+    let first = 0;
+    for (let end = scores.length; first < end; ) {
+      const middle = (first + end) >>> 1;
+      if ((scores[middle] as number) < item.score) first = middle + 1;
+      else end = middle;
+    }
+    sorted[first + (counts[first] as number)++] = item;
+  }
+  for (let first = 0; first < sorted.length; first += counts[first] as number)
+    sortTies(txn, sorted, first, first + (counts[first] as number), breakTie);
+  return sorted;
+}
+
+/** Sorts the items with `start <= index < end` in place. */
+function sortTies<T>(
+  txn: Pick<Txn, 'charge'>,
+  items: T[],
+  start: number,
+  end: number,
+  compare: (a: T, b: T) => number,
+): void {
+  if (end - start < 2) return;
+  txn.charge(sortSteps(end - start));
+  for (const [i, item] of items.slice(start, end).sort(compare).entries()) items[start + i] = item;
 }
 
 function commonPrefixLength(items: readonly Named[]): number {
@@ -45,7 +95,8 @@ function commonPrefixLength(items: readonly Named[]): number {
  * Packs the first distinguishing bytes of each name and its index into a number, like PostgreSQL's
  * abbreviated keys. A typed array sorts those natively, and only ties need their names compared.
  */
-function sortNumerically<T extends Named>(items: readonly T[]): T[] {
+function sortNumerically<T extends Named>(txn: Pick<Txn, 'charge'>, items: readonly T[]): T[] {
+  txn.charge(numericSortSteps(items.length));
   const indexBits = Math.ceil(Math.log2(items.length));
   const scale = 2 ** indexBits;
   const from = commonPrefixLength(items);
@@ -65,8 +116,7 @@ function sortNumerically<T extends Named>(items: readonly T[]): T[] {
     const base = Math.floor((keys[start] as number) / scale) * scale;
     for (let i = start; i < keys.length && (keys[i] as number) < base + scale; i++)
       sorted.push(items[(keys[i] as number) - base] as T);
-    if (sorted.length > start + 1)
-      for (const item of sorted.splice(start).sort(compareNames)) sorted.push(item);
+    sortTies(txn, sorted, start, sorted.length, compareNames);
   }
   return sorted;
 }

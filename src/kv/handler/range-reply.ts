@@ -1,5 +1,5 @@
 /**
- * Replies that follow a range of one tree, and the loop that copies them from its cells.
+ * Packs a command's reply in parts, either from the cells of a range of one tree, or from a list.
  *
  * @see docs/internals/collections.md#range-reads
  */
@@ -12,14 +12,16 @@ import { BYTES_PER_STEP, sortSteps } from './budget.js';
 /** What a `Key` and a `Tree` have in common. */
 export type ElementSource = Pick<Tree, 'forEach'>;
 
+type SortKey = number | bigint | string;
+
 /** Describes a reply that is made of the elements with `start <= rank < end`. */
 export interface RangeReply {
   readonly start: number;
   readonly end: number;
   readonly reverse?: boolean | undefined;
   readonly shape: PackedShape;
-  /** Sorts the reply by this number instead, keeping ties in rank order. For a few hundred elements. */
-  readonly orderBy?: ((element: ElementView) => number | bigint) | undefined;
+  /** Sorts the reply by this key instead, keeping ties in rank order. For a few hundred elements. */
+  readonly orderBy?: ((element: ElementView) => SortKey) | undefined;
   /**
    * Adds an element's items, if any. It may run after the handler has returned, and may then use
    * nothing of the `Txn` but `isExpired`.
@@ -100,13 +102,13 @@ export class RangeCopier {
 }
 
 /** Reads a whole range, and returns a source that has its elements at the same ranks, but sorted. */
-function sorted(
+export function sorted(
   meter: Meter,
   source: ElementSource,
-  { start, end }: RangeReply,
+  { start, end }: Pick<RangeReply, 'start' | 'end'>,
   orderBy: NonNullable<RangeReply['orderBy']>,
 ): ElementSource {
-  const elements: { readonly order: number | bigint; readonly view: ElementView }[] = [];
+  const elements: { readonly order: SortKey; readonly view: ElementView }[] = [];
   let bytes = 0;
   meter.charge(sortSteps(end - start) / 2);
   source.forEach(start, end, (element) => {
@@ -151,12 +153,33 @@ export function collectParts(meter: Meter, parts: Iterable<PackedReply>): Packed
   });
 }
 
-/** Returns a range's items as ordinary replies. */
-export function rangeItems(meter: Meter, source: ElementSource, range: RangeReply): Reply[] {
+/** Like `rangeParts`, for items that a handler has computed. */
+export function* itemParts<T>(
+  meter: Meter,
+  shape: PackedShape,
+  items: readonly T[],
+  write: (item: T, out: ReplyPacker) => void,
+): Generator<PackedReply, void> {
+  let next = 0;
+  do {
+    const out = new ReplyPacker();
+    while (next < items.length && out.bytes < PART_BYTES) write(items[next++] as T, out);
+    const part = out.take(shape);
+    meter.charge(PACK_STEPS * part.valueCount + part.bytes / BYTES_PER_STEP);
+    yield part;
+  } while (next < items.length);
+}
+
+/** Returns the items of some parts as ordinary replies. */
+export function unpackParts(meter: Meter, parts: readonly PackedReply[]): Reply[] {
   const items: Reply[] = [];
-  for (const { chunks, valueCount } of collectParts(meter, rangeParts(meter, source, range))) {
+  for (const { shape, chunks, valueCount } of parts) {
     meter.charge(valueCount * UNPACK_STEPS);
-    for (const chunk of chunks) unpackChunk(range.shape, chunk, items);
+    for (const chunk of chunks) unpackChunk(shape, chunk, items);
   }
   return items;
 }
+
+/** Returns a range's items as ordinary replies. */
+export const rangeItems = (meter: Meter, source: ElementSource, range: RangeReply): Reply[] =>
+  unpackParts(meter, collectParts(meter, rangeParts(meter, source, range)));

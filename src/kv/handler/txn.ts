@@ -10,7 +10,7 @@
  */
 
 import type { NameRange } from '../../api/key-range.js';
-import type { ChannelMessage, Reply, ScriptLogLevel } from '../../api/reply.js';
+import type { ChannelMessage, PackedReply, Reply, ScriptLogLevel } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { VALUE_TYPE_NAMES } from '../../api/value-types.js';
 import type { ByteKey, Patch } from '../../common/bytes.js';
@@ -153,6 +153,8 @@ export interface Txn {
    * once, since it may be packed or streamed, or the range may be copied after the run.
    */
   replyWithRange(key: Key, range: RangeReply): Reply;
+  /** Like `replyWithRange`, for one or more parts of the same shape. See `itemParts`. */
+  replyWithParts(parts: Iterable<PackedReply>): Reply;
 
   /** Runs a nested command. If it fails, its writes are rolled back and an error is returned. */
   call(command: Command): Reply;
@@ -258,6 +260,11 @@ export interface Key {
   setNextElementExpiry(time: EpochMs | null): void;
   /** Returns null if the element or the key does not exist. */
   element(name: ByteKey): Uint8Array | null;
+  /**
+   * Like `element` for each name, but visits each page once. Calls `toResult` in name order, and returns
+   * the results in the order of `names`.
+   */
+  mapElements<T>(names: readonly ByteKey[], toResult: (value: Uint8Array | null) => T): T[];
   /** Writes to an existing collection. Returns the previous value, or null. */
   putElement(name: ByteKey, value: Uint8Array): Uint8Array | null;
   /** Returns the previous value, or null if there was nothing to delete. */
@@ -287,8 +294,12 @@ export interface Key {
   namePrefix(rank: number, length: number): ByteKey;
   /** Iterates lazily over the ranks `start <= rank < end`. Empty if the key does not exist. */
   select(start: number, end: number, reverse?: boolean): Iterable<Element>;
-  /** Like `select`, but reads the whole range. A range that exceeds the budget ends the run at once. */
-  slice(start: number, end: number, reverse?: boolean): Element[];
+  /**
+   * Like `select`, but reads the whole range. A range that exceeds the budget ends the run at once.
+   *
+   * @param stepsEach - The cost of an element, apart from its bytes. The default includes making a reply of it.
+   */
+  slice(start: number, end: number, reverse?: boolean, stepsEach?: number): Element[];
   /** Like `slice`, and cheaper if the results are parts of the elements. `decode` must not keep the view. */
   mapSlice<T>(start: number, end: number, decode: (element: ElementView) => T): T[];
   /** See `Tree.forEach`. Charges only for the pages. */

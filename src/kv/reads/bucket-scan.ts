@@ -59,7 +59,10 @@ const ALL_KEYS = {
   output: 'KEYSONLY',
 } as const;
 
-/** Reads keys without values, from a position to the end of bucket `last`. */
+/**
+ * Reads keys without values, from a position to the end of bucket `last`. Unless `needsMeta` is set, the
+ * caller may use only the `expiresAt` of their metadata.
+ */
 export async function readPage(
   state: ShardState,
   database: number,
@@ -67,12 +70,12 @@ export async function readPage(
   limit: number,
   { deadline }: ReadTime,
   prefix: Uint8Array = EMPTY_BYTES,
-  { last, selectivity } = { last: bucket, selectivity: 1 },
+  { last = bucket, selectivity = 1, needsMeta = false } = {},
 ): Promise<ScanPage> {
   const options = { ...ALL_KEYS, prefix, cursor: after, limit };
   const range = toScanRange(database, options, { first: bucket, last }, deadline);
   if (range === null) return { items: [], done: true };
-  return state.scan({ ...range, byBucket: true, selectivity });
+  return state.scan({ ...range, byBucket: true, selectivity, needsOnlyExpiry: !needsMeta });
 }
 
 /** Where a truncated page continues. Prefers the start of a bucket, whose cursor needs no search by hash. */
@@ -186,6 +189,7 @@ export async function scanBuckets(
       const page = await readPage(state, database, cursor, remaining, time, prefix, {
         last,
         selectivity,
+        needsMeta: type !== null,
       });
       if (canReadOn) foundKeys += page.items.length;
       const expired = page.items.filter(({ meta }) => time.filter.omits(meta.expiresAt)).length;

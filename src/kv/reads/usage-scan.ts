@@ -69,7 +69,7 @@ export async function scanUsage(
     const page: ScanPage =
       keyCount === 0
         ? { items: [], done: true }
-        : await readPage(state, database, cursor, maxKeys, time, prefix, { last, selectivity: 1 });
+        : await readPage(state, database, cursor, maxKeys, time, prefix, { last, needsMeta: true });
     for (const { key, meta } of page.items) {
       const [type, bytes] = [TYPE_NAMES[meta.type]!, sizeOf(key, meta)];
       types.add(type, 1, bytes);

@@ -9,7 +9,7 @@ import { MAX_MEMBER_BYTES } from '../../api/limits.js';
 import type { ReplyPacker } from '../../api/packed-reply.js';
 import { type ByteKey, fromByteKey, getLatin1, toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
-import { decodeUint, encodeUint, mix32, putUint32 } from '../../common/integers.js';
+import { decodeUint, encodeUint, getUint32, mix32, putUint32 } from '../../common/integers.js';
 import type { EpochMs } from '../../common/time.js';
 import { MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
 import type { ByteSpan } from '../../storage/tree/element-view.js';
@@ -63,7 +63,14 @@ export const memberInSpan = (name: ByteSpan): Uint8Array => name.toBytes(1 + POS
 export const packMember = ({ bytes, start, end }: ByteSpan, out: ReplyPacker): void =>
   out.bulk(bytes, start + 1 + POSITION_BYTES, end);
 
-export const decodePosition = (name: ByteKey): number => decodeUint(name, 1, POSITION_BYTES);
+export const packNamedMember = ({ name }: { readonly name: ByteKey }, out: ReplyPacker): void =>
+  out.text(memberText(name));
+
+export const memberTextInSpan = ({ bytes, start, end }: ByteSpan): ByteKey =>
+  getLatin1(bytes, start + 1 + POSITION_BYTES, end);
+
+export const positionInSpan = ({ bytes, start }: ByteSpan): number =>
+  256 * getUint32(bytes, start + 1) + (bytes[start + POSITION_BYTES] as number);
 
 /** The name of a member's expiry index element, which has no value and sorts by expiry. */
 export const expiryIndexName = (expiresAt: EpochMs, member: ByteKey): ByteKey =>

@@ -9,7 +9,6 @@
 
 import { MAX_FIELD_AND_VALUE_BYTES, MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import type { ReplyPacker } from '../../api/packed-reply.js';
-import type { Reply } from '../../api/reply.js';
 import { ByteReader, ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey } from '../../common/bytes.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
@@ -17,6 +16,7 @@ import type { EpochMs } from '../../common/time.js';
 import { weightOf } from '../../storage/store/expiry-index.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
 import { BAD_FORMAT, CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE } from '../handler/errors.js';
+import type { RangeReply } from '../handler/range-reply.js';
 import { toClusterTime, toUnixTime } from '../handler/time.js';
 import { type Element, HASH, type Key, type Txn } from '../handler/txn.js';
 import {
@@ -229,10 +229,17 @@ export class Hash {
     return inInsertionOrder(this.key.mapSlice(0, length, viewToNamedField));
   }
 
-  /** Replies with the fields that have not expired. See `Txn.replyWithRange`. */
-  reply(parts: FieldParts): Reply {
+  /** Like `get` for each field, but visits each page once. See `Key.mapElements`. */
+  mapFields<T>(fields: readonly Uint8Array[], toResult: (field: Field | null) => T): T[] {
+    return this.key.mapElements(fields.map(memberName), (record) =>
+      toResult(this.#ifLive(record && decodeField(record))),
+    );
+  }
+
+  /** Describes the reply with the fields that have not expired. */
+  rangeReply(parts: FieldParts): RangeReply {
     const txn = this.#txn;
-    const { key, length } = this;
+    const { length } = this;
     const shape = parts === 'both' ? 'map' : 'array';
     const write = ({ name, value }: ElementView, out: ReplyPacker): void => {
       const { bytes } = value;
@@ -245,7 +252,7 @@ export class Hash {
       if (parts !== 'names') out.bulk(bytes, at, value.end);
     };
     const orderBy = length > MAX_LISTPACK_FIELDS ? undefined : sequenceOf;
-    return txn.replyWithRange(key, { start: 0, end: length, shape, write, orderBy });
+    return { start: 0, end: length, shape, write, orderBy };
   }
 
   #ifLive(field: Field | null): Field | null {

@@ -1,13 +1,16 @@
 /** Random sampling of a collection's members. */
+import { getLatin1 } from '../../common/bytes.js';
 import { BYTES_PER_STEP } from '../handler/budget.js';
 import type { Element, Key, Txn } from '../handler/txn.js';
 
 /** Includes decoding the member for the reply. */
-const SAMPLE_STEPS = 120;
+const SAMPLE_STEPS = 80;
 /** The memory of a sampled member, apart from its bytes. */
 const SAMPLE_BYTES = 128;
-/** To draw more than this share of the members, reading all of them is cheaper. */
-const READ_ALL_SHARE = 1 / 16;
+/** To read more than this share of a range's members, one scan is cheaper than a lookup for each. */
+const MIN_SCANNED_SHARE = 1 / 16;
+/** The cost of passing a member in that scan. */
+const SKIP_STEPS = 4;
 /**
  * A scan is cheaper once this share of the members has been drawn and found expired, and few draws succeed.
  * HRANDFIELD on 20,000 fields takes 10 ms instead of 62 if all have expired, but 0.6 instead of 0.3 at 99%.
@@ -35,6 +38,32 @@ function drawFromLive(
   return drawn;
 }
 
+/** Reads the elements at distinct ranks, visiting each page once. Returns them by rank. */
+function readRanks(txn: Txn, key: Key, ranks: readonly number[]): Map<number, Element> {
+  const sorted = Float64Array.from(ranks).sort();
+  const [start, end] = [sorted[0] as number, (sorted.at(-1) as number) + 1];
+  const found = new Map<number, Element>();
+  let bytes = 0;
+  const keep = (rank: number, element: Element): void => {
+    bytes += element.name.length + element.value.length;
+    txn.checkSize(bytes);
+    found.set(rank, element);
+  };
+  if (ranks.length < 2 || ranks.length <= MIN_SCANNED_SHARE * (end - start)) {
+    for (const rank of sorted)
+      for (const element of key.select(rank, rank + 1)) keep(rank, element);
+    return found;
+  }
+  txn.charge((end - start) * SKIP_STEPS);
+  let rank = start;
+  key.forEach(start, end, ({ name, value }) => {
+    if (rank === sorted[found.size])
+      keep(rank, { name: getLatin1(name.bytes, name.start, name.end), value: value.toBytes() });
+    rank++;
+  });
+  return found;
+}
+
 /** Draws up to `size` distinct members in random order: a partial Fisher-Yates shuffle of the ranks. */
 function drawDistinct(
   txn: Txn,
@@ -43,24 +72,28 @@ function drawDistinct(
   size: number,
   isLive?: Filter,
 ): Element[] {
-  const all = size > READ_ALL_SHARE * memberCount ? key.slice(0, memberCount) : null;
   /** The ranks that the shuffle has moved, by their current index. */
   const moved = new Map<number, number>();
   const drawn: Element[] = [];
   // Only an expired member is drawn again. A page that a coordinator has yet to fetch appears empty,
   // and drawing again for it would make the coordinator fetch the whole collection.
-  for (let i = 0, draws = size; i < Math.min(draws, memberCount); i++) {
+  for (let i = 0, draws = size; i < Math.min(draws, memberCount); ) {
     const expired = draws - size;
     if (
-      all === null &&
       expired > MAX_EXPIRED_SHARE * memberCount &&
       expired > MAX_EXPIRED_PER_LIVE * (drawn.length + 1)
     )
       return drawFromLive(txn, key.select(0, memberCount), size, isLive as Filter);
-    const other = i + txn.random.below(memberCount - i);
-    const rank = moved.get(other) ?? other;
-    moved.set(other, moved.get(i) ?? i);
-    for (const element of all?.slice(rank, rank + 1) ?? key.select(rank, rank + 1)) {
+    const ranks: number[] = [];
+    for (; i < Math.min(draws, memberCount); i++) {
+      const other = i + txn.random.below(memberCount - i);
+      ranks.push(moved.get(other) ?? other);
+      moved.set(other, moved.get(i) ?? i);
+    }
+    const elements = readRanks(txn, key, ranks);
+    for (const rank of ranks) {
+      const element = elements.get(rank);
+      if (element === undefined) continue;
       if (isLive?.(element) ?? true) drawn.push(element);
       else draws++;
     }

@@ -19,14 +19,13 @@
  *
  * @see docs/internals/collections.md, "Data types"
  */
-import type { Reply } from '../../api/reply.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
-import { mapKey } from '../../common/map-key.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
 import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT } from '../handler/errors.js';
+import type { RangeReply } from '../handler/range-reply.js';
 import { type Element, type Key, SET, type Txn } from '../handler/txn.js';
 import {
   checkMemberName,
@@ -41,6 +40,16 @@ import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 export const MAX_INTSET_MEMBERS = 512;
 export const MAX_LISTPACK_MEMBERS = 128;
 const MAX_LISTPACK_MEMBER_BYTES = 64;
+
+/** The cost of reading a member of an operand, and of comparing it with a neighbor. */
+const OPERAND_STEPS = 15;
+/** An intersection reads its smallest set in batches of at most this size. */
+const MAX_BATCH_MEMBERS = 1024;
+const MAX_BATCH_BYTES = 256 * 1024;
+/** A difference scans a set instead of probing it, if the first set is this many times larger. */
+const MIN_SCAN_RATIO = 4;
+
+type Keys = [Key, ...Key[]];
 
 /** The element of a member, without a sequence number. */
 export const toSetElement = (member: Uint8Array): Element => ({
@@ -98,6 +107,10 @@ export const memberCount = (key: Key): number =>
 /** Reads one element per member of a set or sorted set, in name order. */
 export const memberElements = (key: Key): Element[] => key.slice(0, memberCount(key));
 
+/** Like `memberElements`, for a union, intersection or difference, which pays for its own result. */
+export const operandElements = (key: Key, start = 0, end = memberCount(key)): Element[] =>
+  key.slice(start, end, false, OPERAND_STEPS);
+
 /** Stops reading at the first member that fails the test, since members can be large. */
 function everyMember(key: Key, test: (member: Uint8Array) => boolean): boolean {
   for (const { name } of key.select(0, memberCount(key)))
@@ -147,15 +160,14 @@ function orderOf({ name, value }: ElementView): bigint {
     : FIRST_SEQUENCE_ORDER + BigInt(getUint56(value.bytes, value.start));
 }
 
-/** Replies with all members of a set. See `Txn.replyWithRange`. */
-export const replyWithMembers = (txn: Txn, key: Key): Reply =>
-  txn.replyWithRange(key, {
-    start: 0,
-    end: key.elementCount,
-    shape: 'set',
-    write: ({ name }, out) => packMember(name, out),
-    orderBy: key.elementCount > MAX_INTSET_MEMBERS ? undefined : orderOf,
-  });
+/** Describes the reply with all members of a set. */
+export const membersReply = ({ elementCount }: Key): RangeReply => ({
+  start: 0,
+  end: elementCount,
+  shape: 'set',
+  write: ({ name }, out) => packMember(name, out),
+  orderBy: elementCount > MAX_INTSET_MEMBERS ? undefined : orderOf,
+});
 
 export const SET_TYPE: ValueType<'set'> = {
   name: 'set',
@@ -184,14 +196,24 @@ export const SET_TYPE: ValueType<'set'> = {
  * @param keys - At least one set. Sorted sets are not supported.
  */
 export function union(keys: readonly Key[], txn: Txn): Element[] {
-  const sets = [...new Set(keys)].map(memberElements);
+  const sets = [...new Set(keys)].map((key) => operandElements(key));
   const isSmall = sets.reduce((sum, { length }) => sum + length, 0) <= MAX_INTSET_MEMBERS;
-  // Each large set is already in name order, so the sort only has to merge `keys.length` runs.
+  const all: Element[] = [];
+  for (const set of sets)
+    for (const element of isSmall ? inRedisOrder(set) : set) all.push(element);
+  // Each large set is already in name order, so the sort only has to merge them.
   const sorted = isSmall
-    ? inNameOrder(txn, withSequenceNumbers(sets.flatMap(inRedisOrder)))
-    : inNameOrder(txn, sets.flat(), keys.length);
+    ? inNameOrder(txn, withSequenceNumbers(all))
+    : inNameOrder(txn, all, sets.length);
   // The sort is stable, so a member keeps the number of its first occurrence.
   return sorted.filter(({ name }, i) => i === 0 || name !== (sorted[i - 1] as Element).name);
+}
+
+/** Keeps the elements whose members a set has (`isWanted`), or those that it lacks. */
+function filterByMembership(elements: readonly Element[], key: Key, isWanted: boolean): Element[] {
+  const names = elements.map(({ name }) => name);
+  const isMember = key.mapElements(names, (value) => value !== null);
+  return elements.filter((_, i) => isMember[i] === isWanted);
 }
 
 /**
@@ -201,30 +223,36 @@ export function union(keys: readonly Key[], txn: Txn): Element[] {
  * @param limit - The scan stops after this many results.
  */
 export function intersection(keys: readonly Key[], limit = Infinity): Element[] {
-  const [smallest, ...others] = keys.toSorted((a, b) => memberCount(a) - memberCount(b));
-  const elements: Element[] = [];
-  for (const element of (smallest as Key).select(0, memberCount(smallest as Key))) {
-    if (others.some((key) => key.element(element.name) === null)) continue;
-    if (elements.push(element) === limit) break;
+  const [smallest, ...others] = keys.toSorted((a, b) => memberCount(a) - memberCount(b)) as Keys;
+  const count = memberCount(smallest);
+  const maxBatch = Math.min(MAX_BATCH_MEMBERS, (MAX_BATCH_BYTES * count) / smallest.elementBytes);
+  const found: Element[] = [];
+  for (let start = 0; start < count && found.length < limit; ) {
+    // With a limit, the first batch has only that many members, and the batches then double.
+    const end = Math.min(count, start + Math.ceil(Math.min(Math.max(limit, start), maxBatch)));
+    let batch = operandElements(smallest, start, end);
+    for (const key of others) if (batch.length > 0) batch = filterByMembership(batch, key, true);
+    found.push(...batch.slice(0, limit - found.length));
+    start = end;
   }
-  return elements;
+  return found;
 }
 
 /**
- * Returns the elements of the first set whose members are in no other. Each subtraction scans the smaller
- * of its two operands.
+ * Returns the elements of the first set whose members are in no other. Each subtraction takes time in
+ * proportion to the smaller of its two operands.
  *
  * @param keys - At least one set or sorted set.
  */
 export function difference(keys: readonly Key[]): Element[] {
-  const [first, ...others] = keys;
-  const elements = new Map(
-    memberElements(first as Key).map((element) => [mapKey(element.name), element]),
-  );
-  for (const key of others) {
-    if (memberCount(key) < elements.size)
-      for (const { name } of memberElements(key)) elements.delete(mapKey(name));
-    else for (const [id, { name }] of elements) if (key.element(name) !== null) elements.delete(id);
-  }
-  return [...elements.values()];
+  const [first, ...others] = keys as Keys;
+  const all = operandElements(first);
+  const isSmall = (key: Key): boolean => MIN_SCAN_RATIO * memberCount(key) < all.length;
+  const isRemoved = new Uint8Array(all.length);
+  for (const key of others.filter(isSmall))
+    for (const { name } of operandElements(key))
+      if (first.element(name) !== null) isRemoved[first.rank(name)] = 1;
+  let rest = all.filter((_, rank) => isRemoved[rank] === 0);
+  for (const key of others) if (!isSmall(key)) rest = filterByMembership(rest, key, false);
+  return rest;
 }

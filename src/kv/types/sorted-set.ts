@@ -4,12 +4,25 @@
  * so a member's rank is that of its index element, minus the number of members.
  */
 import type { ReplyPacker } from '../../api/packed-reply.js';
-import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import type { ElementView } from '../../storage/tree/element-view.js';
+import {
+  asBuffer,
+  type ByteKey,
+  copyBytes,
+  EMPTY_BYTES,
+  fromByteKey,
+  toByteKey,
+} from '../../common/bytes.js';
+import type { ByteSpan, ElementView } from '../../storage/tree/element-view.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import type { RangeReply } from '../handler/range-reply.js';
 import { type Element, type Key, ZSET } from '../handler/txn.js';
-import { checkMemberName, memberName, memberText } from './element-names.js';
+import {
+  checkMemberName,
+  memberName,
+  memberText,
+  memberTextInSpan,
+  packMember,
+} from './element-names.js';
 import { fitsListpack, MAX_LISTPACK_MEMBERS, memberCount } from './set.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
@@ -64,6 +77,7 @@ function encodeScore(score: number): Buffer {
 export const decodeScore = (value: Uint8Array): number => asBuffer(value).readDoubleLE();
 
 const scratch = Buffer.alloc(SCORE_BYTES);
+const scratchView = new DataView(scratch.buffer, scratch.byteOffset);
 
 /** IEEE 754 doubles sort bytewise after flipping the sign bit, or every bit if negative. */
 function flipScratch(isNegative: boolean): void {
@@ -103,13 +117,37 @@ function packIndexMember({ name }: ElementView, out: ReplyPacker): void {
   out.bulk(name.bytes, name.start + 1 + SCORE_BYTES, name.end);
 }
 
-function packEntry(element: ElementView, out: ReplyPacker): void {
-  const { bytes, start } = element.name;
-  packIndexMember(element, out);
+function scoreInIndexName({ bytes, start }: ByteSpan): number {
   for (let i = 0; i < SCORE_BYTES; i++) scratch[i] = bytes[start + 1 + i] as number;
   flipScratch((scratch[0] as number) < SIGN_BIT);
-  out.score(scratch.readDoubleBE());
+  return scratchView.getFloat64(0);
 }
+
+function packEntry(element: ElementView, out: ReplyPacker): void {
+  packIndexMember(element, out);
+  out.score(scoreInIndexName(element.name));
+}
+
+/** Like `decodeScore`, in place. */
+function scoreInSpan({ bytes, start }: ByteSpan): number {
+  for (let i = 0; i < SCORE_BYTES; i++) scratch[i] = bytes[start + i] as number;
+  return scratchView.getFloat64(0, true);
+}
+
+/** Describes a reply of member elements, as opposed to index elements. A small set's is in rank order. */
+export const scanReply = (
+  key: Key,
+  withScores: boolean,
+): Pick<RangeReply, 'write' | 'orderBy'> => ({
+  write({ name, value }, out) {
+    packMember(name, out);
+    if (withScores) out.score(scoreInSpan(value));
+  },
+  orderBy:
+    memberCount(key) > MAX_LISTPACK_MEMBERS
+      ? undefined
+      : ({ name, value }) => scorePosition(scoreInSpan(value), 'before') + memberTextInSpan(name),
+});
 
 /** A view of a key as a sorted set. A missing key is an empty set. */
 export class SortedSet {
@@ -142,6 +180,11 @@ export class SortedSet {
   score(member: Uint8Array): number | null {
     const value = this.key.element(memberName(member));
     return value === null ? null : decodeScore(value);
+  }
+
+  /** Like `score` for each member, but visits each page once. */
+  scores(members: readonly Uint8Array[]): (number | null)[] {
+    return this.key.mapElements(members.map(memberName), (value) => value && decodeScore(value));
   }
 
   /**
@@ -261,10 +304,22 @@ export class SortedSet {
     return this.key.slice(...this.#indexRanks(start, end, reverse), reverse).map(decodeIndexRecord);
   }
 
-  /** Like `slice`, but lazy. */
-  *select(start: number, end: number, reverse = false): Generator<ScoredMember, void> {
-    for (const record of this.key.select(...this.#indexRanks(start, end, reverse), reverse))
-      yield decodeIndexRecord(record);
+  /**
+   * Visits the entries with `start <= rank < end`, until `visit` returns false. Charges only for the pages.
+   *
+   * @param visit - May call `readMember` to get a copy of the member.
+   */
+  forEach(
+    start: number,
+    end: number,
+    visit: (score: number, readMember: () => Uint8Array) => boolean,
+  ): void {
+    let current: ByteSpan;
+    const readMember = () => copyBytes(current.toBytes(1 + SCORE_BYTES));
+    this.key.forEach(...this.#indexRanks(start, end, false), ({ name }) => {
+      current = name;
+      return visit(scoreInIndexName(name), readMember);
+    });
   }
 
   /** Describes the reply with the entries that `slice` would read. */

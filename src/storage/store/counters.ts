@@ -72,6 +72,12 @@ export class BucketCounters {
     return count.keys > count.expires || (count.keys > 0 && count.latestExpiry > time);
   }
 
+  /** True if no key of the bucket and database has an expiry, and none that FLUSHDB removed is stored. */
+  areAllStoredKeysLive(bucket: number, database: number): boolean {
+    const index = countIndex(bucket, database);
+    return !this.entries.get(index)?.expires && !this.cleared.has(index);
+  }
+
   add(
     bucket: number,
     database: number,

@@ -59,7 +59,7 @@ export async function* spanPages(
 }
 
 /** `lt` is an exclusive upper bound below the end of the replica's spans. */
-type IterateOptions = Partial<Pick<StoreRange, 'reverse' | 'readAheadBytes' | 'lt'>>;
+type IterateOptions = Partial<Pick<StoreRange, 'reverse' | 'readAheadBytes' | 'lt' | 'keysOnly'>>;
 
 /**
  * Opens one iterator across all of a replica's spans. Its bounds may include other replicas' data,

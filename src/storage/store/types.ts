@@ -263,6 +263,8 @@ export interface ScanRange {
   readonly bytes: number;
   readonly budgetMs: number;
   readonly keysOnly: boolean;
+  /** For a keys-only scan: the caller uses nothing of an item's `meta` but `expiresAt`. */
+  readonly needsOnlyExpiry?: boolean;
   /** Restricts the scan to these buckets. */
   readonly buckets?: BucketRange;
   /** Sorts by bucket first, and by key within a bucket. `from` and `to` apply to every bucket. */

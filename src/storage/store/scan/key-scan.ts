@@ -16,7 +16,7 @@ import {
 } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
 import { contains } from '../../../shard/descriptor.js';
-import type { StoragePrefix } from '../../../shard/ids.js';
+import type { Revision, StoragePrefix } from '../../../shard/ids.js';
 import type { StoreIterator, StorePage, StoreSnapshot } from '../../engine/ordered-store.js';
 import { joinSegments, toSegment } from '../../tree/chunks.js';
 import { decodeTreeValue } from '../../tree/page.js';
@@ -36,6 +36,18 @@ const REFILL_GROWTH = 4;
 const BUCKET_READ_AHEAD_BYTES = 128 * 1024;
 /** A page starts with a seek in every bucket. On cold data, one iterator would take seconds for them. */
 const MAX_ITERATORS = 4;
+
+/** Stands for the metadata of a record that was skipped, of which only `expiresAt` is known. */
+const UNREAD_META: KeyMeta = {
+  expiresAt: null,
+  type: 0,
+  flags: 0,
+  revision: 0 as Revision,
+  created: 0 as Revision,
+  size: 0,
+  crc: 0,
+  tree: null,
+};
 
 /** An iterator that some of the cursors share. */
 interface SharedIterator {
@@ -71,11 +83,11 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replicaReplacedError();
   range.onSnapshot?.();
   const overlay = overlayKeys(shard, range);
-  const cursors = candidateBuckets(shard, range).map(
-    (bucket) => new BucketCursor(shard, bucket, range),
-  );
+  const candidates = candidateBuckets(shard, range);
+  const skipsRecords = canSkipRecords(shard, range, candidates);
+  const cursors = candidates.map((bucket) => new BucketCursor(shard, bucket, range, skipsRecords));
   if (cursors.length === 0 && overlay.length === 0) return { items: [], done: true };
-  const options = iteratorOptions(cursors, range);
+  const options = { ...iteratorOptions(cursors, range), keysOnly: skipsRecords };
   const { descriptor } = shard;
   const { store } = shard.context;
   const merge = (snapshot: StoreSnapshot | null) => {
@@ -107,6 +119,20 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   } finally {
     await snapshot.close();
   }
+}
+
+/**
+ * Whether the names of the stored keys are all that a scan needs, which saves copying and checking their
+ * values. A record is needed to tell whether its key has expired or was flushed. On the stock binary,
+ * which verifies no blocks, the record's CRC is also all that protects the name.
+ */
+function canSkipRecords(
+  { context, counters }: ShardAccess,
+  { needsOnlyExpiry, database }: ScanRange,
+  buckets: readonly number[],
+): boolean {
+  if (!needsOnlyExpiry || !context.store.tables?.isPatched) return false;
+  return buckets.every((bucket) => counters.areAllStoredKeysLive(bucket, database));
 }
 
 function iteratorOptions(cursors: readonly BucketCursor[], { reverse, byBucket }: ScanRange) {
@@ -411,8 +437,11 @@ class BucketCursor {
   #ended = false;
   /** Keys up to this revision were removed by FLUSHDB. Captured at construction. */
   readonly #clearedUpTo: number;
+  readonly #skipsRecords: boolean;
 
-  constructor(shard: ShardAccess, bucket: number, range: ScanRange) {
+  /** @param skipsRecords - The iterator returns only keys. See `canSkipRecords`. */
+  constructor(shard: ShardAccess, bucket: number, range: ScanRange, skipsRecords: boolean) {
+    this.#skipsRecords = skipsRecords;
     this.#shard = shard;
     this.bucket = bucket;
     this.#range = range;
@@ -467,7 +496,7 @@ class BucketCursor {
       }
       this.#last = name;
       this.keysRead++;
-      const record = this.#decode(key, name, asBuffer(stored));
+      const record = this.#decode(key, name, stored);
       // Skip keys that FLUSHDB removed but GC has not yet deleted.
       if (record.meta.revision > this.#clearedUpTo) this.#page.push(record);
     }
@@ -507,8 +536,8 @@ class BucketCursor {
     return above ? 'after' : 'inside';
   }
 
-  #decode(key: Buffer, name: ByteKey, stored: Buffer): StoredKey {
-    const meta = decodeKeyMeta(key, stored);
+  #decode(key: Buffer, name: ByteKey, stored: Uint8Array): StoredKey {
+    const meta = this.#skipsRecords ? UNREAD_META : decodeKeyMeta(key, stored);
     if (meta === null) {
       const shard = this.#shard;
       const reason = `checksum mismatch in key ${JSON.stringify(name)} of bucket ${this.bucket}`;
@@ -516,6 +545,12 @@ class BucketCursor {
     }
     const keep = !this.#range.keysOnly && meta.size <= MAX_BUFFERED_VALUE_BYTES;
     const { bucket, storagePrefix } = this;
-    return { key: name, meta, value: keep ? keyRecordValue(stored) : null, bucket, storagePrefix };
+    return {
+      key: name,
+      meta,
+      value: keep ? keyRecordValue(asBuffer(stored)) : null,
+      bucket,
+      storagePrefix,
+    };
   }
 }

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import { ReadMeter } from '../../../../src/storage/engine/read-meter.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
 import { del, GROUP, openShard, openState, put, refFor, scanAll } from '../helpers.js';
 
@@ -185,6 +186,36 @@ describe('scan', () => {
     await state.flush();
     const backward = await scanAll(shard, { reverse: true, count: 1 });
     expect(backward.map(([name]) => name)).toEqual(sameBucket.sort().reverse());
+    await state.close();
+  });
+
+  it('reads only names, unless a record must tell whether its key is live or intact', async () => {
+    const store = await openMemoryStore();
+    const tables = { isPatched: false, diskBytes: () => 0, reads: new ReadMeter() };
+    const iterate = vi.fn(store.iterate);
+    const { state, shard } = await openShard({ store: { ...store, iterate, tables } as never });
+    const bounds = { database: 0, from: Buffer.alloc(0), to: null, reverse: false };
+    const limits = { count: 100, bytes: 1000, budgetMs: 1000 };
+    const list = async () => {
+      iterate.mockClear();
+      const scan = shard.scan({ ...bounds, ...limits, keysOnly: true, needsOnlyExpiry: true });
+      const readsRecords = iterate.mock.calls.some(([range]) => !range.keysOnly);
+      const keys = (await scan).items.map(({ key, meta }) => `${key} ${meta.expiresAt}`);
+      return { keys, readsRecords };
+    };
+    await put(shard, '{a}1', 'v');
+    await state.flush();
+    expect(await list()).toEqual({ keys: ['{a}1 null'], readsRecords: true });
+    tables.isPatched = true;
+    expect(await list()).toEqual({ keys: ['{a}1 null'], readsRecords: false });
+    await put(shard, '{a}2', 'v', 5000);
+    await state.flush();
+    expect(await list()).toEqual({ keys: ['{a}1 null', '{a}2 5000'], readsRecords: true });
+    await del(shard, '{a}2');
+    expect(await list()).toEqual({ keys: ['{a}1 null'], readsRecords: false });
+    shard.clearDatabase(0, shard.descriptor.revision);
+    await put(shard, '{a}3', 'v');
+    expect((await list()).keys).toEqual(['{a}3 null']);
     await state.close();
   });
 
