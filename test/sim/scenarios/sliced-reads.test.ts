@@ -9,6 +9,8 @@ import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { createSplitRequest } from '../../../src/shard/split.js';
+import { PageStore, type Pin } from '../../../src/storage/store/pages/page-store.js';
+import { pageMemory } from '../../../src/storage/tree/page.js';
 import { buildExec } from '../workload/operation.js';
 import { type Attempt, command } from './client.js';
 import { call, connect, send } from './redis-client.js';
@@ -62,6 +64,54 @@ it('shows none of the writes that it has not delayed', async () => {
   await scenario.makeLeader(3);
   await scenario.advance(500);
   expect(await finish()).toEqual({ replies: [ITEMS], wasLong: false });
+});
+
+it('charges the pages that it keeps to a quarter of the page cache, until it ends', async () => {
+  const scenario = await open();
+  const pin = vi.spyOn(PageStore.prototype, 'pin');
+  const finish = await startRead(scenario);
+  const { pageCache } = scenario.node(1).running!.store!;
+  const cacheBytes = 8000;
+  vi.spyOn(pageCache, 'resize').mockImplementation(() => undefined);
+  Object.getPrototypeOf(pageCache).resize.call(pageCache, cacheBytes);
+  const changes = ITEMS.filter((_, i) => i % 10 === 0).map((index) => `LSET l ${index} x`);
+  await call(scenario, 1, changes);
+  await scenario.converge();
+  const { replaced } = pin.mock.results[0]!.value as Pin;
+  const keptBytes = [...replaced.values()].reduce((sum, page) => sum + pageMemory(page), 0);
+  expect(keptBytes).toBeGreaterThan(cacheBytes / 8);
+  expect(keptBytes).toBeLessThanOrEqual(cacheBytes / 4);
+  Object.getPrototypeOf(pageCache).resize.call(pageCache, 0);
+  expect(pageCache.cachedBytes).toBe(keptBytes);
+  expect((await finish()).wasLong).toBe(true);
+  expect(pageCache.cachedBytes).toBe(0);
+});
+
+it('ignores the pages of a deposed leader, whose versions and tree IDs are used again', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  const finish = await startRead(scenario);
+  const replace = (items: string[]) => ['MULTI', 'DEL m', `RPUSH m ${items.join(' ')}`, 'EXEC'];
+  scenario.isolate(1);
+  const abandoned = connect(scenario, 1);
+  abandoned.send(['LSET l -1 lost', ...replace(ITEMS.toReversed())]);
+  await scenario.advance(100);
+  await scenario.until('another node leads', () => (scenario.leader()?.id ?? 1) !== 1);
+  await call(scenario, 2, ['LSET l -1 x', ...replace(CHANGED)]);
+  await scenario.until('the deposed leader gives up', () => abandoned.replies.length === 5, 60_000);
+  scenario.reconnect(1);
+  await scenario.converge();
+  expect(await finish()).toEqual({ replies: [ITEMS], wasLong: false });
+  await scenario.makeLeader(1);
+  expect(await call(scenario, 1, [READ, 'LRANGE m 0 -1'])).toEqual([ITEMS.with(-1, 'x'), CHANGED]);
+});
+
+it('does not see a write that was sent together with it', async () => {
+  const scenario = await open();
+  for (const id of [1, 2, 3]) {
+    const lines = [READ, 'LSET l -1 x', READ, 'LSET l -1 599'];
+    expect(await call(scenario, id, lines)).toEqual([ITEMS, '+OK', ITEMS.with(-1, 'x'), '+OK']);
+  }
 });
 
 it('starts over as a long command if a replaced page was not kept', async () => {
