@@ -42,6 +42,8 @@ const EXPIRED_KEY_WEIGHT = 1 / 16;
 const MAX_PAGE_MS = 1000;
 /** One read covers at most this many buckets, so that a page can end on time on cold data. */
 const MAX_READ_BUCKETS = 64;
+/** The first read with a prefix covers about this many keys, to find out how common the prefix is. */
+const SAMPLE_KEYS = 64;
 /** RANDOMKEY skips fewer keys than this. */
 const MAX_RANDOM_SKIP = 4096;
 
@@ -144,7 +146,7 @@ async function seekToHash(
 /**
  * Reads one page. Its `next` is an encoded position, or null at the end of the keyspace.
  *
- * Each read covers as many buckets as are likely to fill the page. With a prefix, the first bucket is
+ * Each read covers as many buckets as are likely to fill the page. With a prefix, the first read is
  * a sample that shows how common it is. For example, a page wants 100 keys, and each bucket has 80.
  * If 10 keys of the first bucket have the prefix, the second read covers about 9 buckets.
  */
@@ -181,7 +183,7 @@ export async function scanBuckets(
       const selectivity = estimateSelectivity(foundKeys, searchedKeys);
       if (canReadOn) {
         const isSample = prefix.length > 0 && searchedKeys === 0;
-        const wantedKeys = isSample ? 1 : remaining / selectivity;
+        const wantedKeys = isSample ? Math.min(remaining, SAMPLE_KEYS) : remaining / selectivity;
         const chosen = chooseBuckets(state, database, bucket, wantedKeys, asOf);
         last = chosen.last;
         searchedKeys += chosen.keyCount;

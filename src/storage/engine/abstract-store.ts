@@ -40,6 +40,7 @@ export interface LevelIteratorOptions {
   readonly lt: Uint8Array;
   readonly reverse: boolean;
   readonly values?: boolean;
+  readonly valueEncoding?: 'utf8' | undefined;
   readonly highWaterMarkBytes: number;
 }
 
@@ -106,6 +107,8 @@ export function wrapLevelDatabase(
       lt: range.lt,
       reverse: range.reverse === true,
       values: range.keysOnly !== true,
+      // classic-level would allocate an empty buffer for each omitted value. An empty string is free.
+      valueEncoding: range.keysOnly ? 'utf8' : undefined,
       highWaterMarkBytes: range.readAheadBytes ?? READ_AHEAD_BYTES,
       snapshot,
     });

@@ -34,6 +34,8 @@ const EXPIRES_BIT = 0x2000;
 /** Flag in the bucket field: the entry holds only a FLUSHDB watermark. */
 const CLEARED_BIT = 0x8000;
 
+const TYPICAL_PAGE_BYTES = 1024;
+
 const ALL_BUCKETS: BucketRange = { first: 0, last: BUCKETS - 1 };
 
 export const countIndex = (bucket: number, database: number): number => (bucket << 8) | database;
@@ -76,6 +78,16 @@ export class BucketCounters {
   areAllStoredKeysLive(bucket: number, database: number): boolean {
     const index = countIndex(bucket, database);
     return !this.entries.get(index)?.expires && !this.cleared.has(index);
+  }
+
+  /**
+   * Roughly the store's records for a bucket and database: keys, expiry index entries and pages.
+   * Infinity while keys that FLUSHDB removed are stored, since nothing counts those.
+   */
+  estimateRecords(bucket: number, database: number): number {
+    const index = countIndex(bucket, database);
+    const { keys, expires, bytes } = this.entries.get(index) ?? EMPTY_COUNTER;
+    return this.cleared.has(index) ? Infinity : keys + expires + bytes / TYPICAL_PAGE_BYTES;
   }
 
   add(

@@ -462,18 +462,26 @@ describe('a read of several buckets', () => {
     await state.close();
   });
 
-  it('opens few iterators, and reads few records that it does not return', async () => {
+  it.each([
+    { others: 'no', keys: 0, database: 0, maxReads: 12, maxRecords: 500 },
+    { others: 'many', keys: 12_000, database: 0, maxReads: 320, maxRecords: 1600 },
+    { others: "another database's", keys: 12_000, database: 1, maxReads: 320, maxRecords: 2000 },
+  ])('balances seeks and wasted records among $others other keys', async (expected) => {
     const store = await openMemoryStore();
     const { state, shard } = await openShard({ store });
     const wanted = names('a:', 400);
-    for (const name of [...wanted, ...names('b:', 4000)]) await put(shard, name, 'v');
+    for (const name of wanted) await put(shard, name, 'v');
+    for (const name of names('b:', expected.keys))
+      await put(shard, name, 'v', undefined, expected.database);
     await state.flush();
+    let reads = 0;
     let records = 0;
     const iterate = store.iterate.bind(store);
     const opened = vi.spyOn(store, 'iterate').mockImplementation((range) => {
       const iterator = iterate(range);
       const next = async (count: number) => {
         const pairs = await iterator.next(count);
+        reads++;
         records += pairs.length;
         return pairs;
       };
@@ -481,11 +489,12 @@ describe('a read of several buckets', () => {
     });
     expect(await readAll(shard, 'a:', 1000)).toEqual(inWalkOrder(wanted));
     expect(opened.mock.calls.length).toBeLessThan(25);
-    expect(records).toBeGreaterThan(wanted.length);
-    expect(records).toBeLessThan(4 * wanted.length);
+    expect(reads).toBeLessThan(expected.maxReads);
+    expect(records).toBeGreaterThanOrEqual(wanted.length);
+    expect(records).toBeLessThan(expected.maxRecords);
     records = 0;
     await readPage(shard, position(0), '', 50);
-    expect(records).toBeLessThan(100);
+    expect(records).toBeLessThan(200);
     await state.close();
   });
 });

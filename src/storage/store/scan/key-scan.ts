@@ -28,10 +28,13 @@ import { type PageView, readElements } from '../pages/page-store.js';
 import { commonIndexedPrefix } from '../read/key-filter.js';
 import { iterateShard, prefixesByBucket } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
+import { type BucketRun, RECORDS_PER_SEEK, toRuns } from './bucket-runs.js';
 
 const MIN_REFILL_KEYS = 2;
 const MAX_REFILL_KEYS = 1000;
 const REFILL_GROWTH = 4;
+/** The read of a run takes this many more records than estimated, so that it reaches the run's end. */
+const RUN_SLACK_RECORDS = 8;
 /** A busy node completes one read per event-loop iteration, so consecutive keys are read in large pages. */
 const BUCKET_READ_AHEAD_BYTES = 128 * 1024;
 /** A page starts with a seek in every bucket. On cold data, one iterator would take seconds for them. */
@@ -91,11 +94,12 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   const { descriptor } = shard;
   const { store } = shard.context;
   const merge = (snapshot: StoreSnapshot | null) => {
-    const iterators = Array.from({ length: Math.min(cursors.length, MAX_ITERATORS) }, () =>
+    const builder = new ScanPageBuilder(shard, range, overlay, cursors, snapshot);
+    const iterators = Array.from({ length: Math.min(builder.runs.length, MAX_ITERATORS) }, () =>
       iterateShard(descriptor, snapshot ?? store, options),
     );
-    return new ScanPageBuilder(shard, range, overlay, snapshot)
-      .read(cursors, iterators)
+    return builder
+      .read(iterators)
       .finally(() => Promise.all(iterators.map((iterator) => iterator.close())));
   };
   // Each iterator is consistent with the overlay. Only values need further reads of the same state.
@@ -218,6 +222,8 @@ function comparatorFor({ reverse, byBucket }: ScanRange): Comparator {
 }
 
 class ScanPageBuilder {
+  /** The cursors, grouped by the read that fetches their first keys. */
+  readonly runs: readonly BucketRun<BucketCursor>[];
   readonly #shard: ShardAccess;
   readonly #range: ScanRange;
   readonly #compare: Comparator;
@@ -228,7 +234,7 @@ class ScanPageBuilder {
   readonly #iterators = new Map<BucketCursor, SharedIterator>();
   readonly #items: Item[] = [];
   #bytes = 0;
-  #bucketCount = 1;
+  readonly #bucketCount: number;
   /** Unflushed deletions that the scan has passed. More are likely to follow. */
   #deletedCount = 0;
 
@@ -236,6 +242,7 @@ class ScanPageBuilder {
     shard: ShardAccess,
     range: ScanRange,
     overlay: OverlayKey[],
+    cursors: readonly BucketCursor[],
     snapshot: StoreSnapshot | null,
   ) {
     this.#shard = shard;
@@ -247,18 +254,21 @@ class ScanPageBuilder {
     this.#stored = new TinyQueue<BucketCursor>([], (a, b) =>
       compare(a.current as StoredKey, b.current as StoredKey),
     );
+    this.#bucketCount = Math.max(1, cursors.length);
+    const estimates = {
+      storedRecords: (bucket: number) => shard.counters.estimateRecords(bucket, range.database),
+      wantedRecords: (cursor: BucketCursor) => this.#refillKeys(cursor),
+    };
+    // A reverse iterator would leave each bucket toward the previous one.
+    this.runs = toRuns(cursors, estimates, range.reverse ? -1 : MAX_REFILL_KEYS);
   }
 
-  async read(
-    cursors: readonly BucketCursor[],
-    iterators: readonly StoreIterator[],
-  ): Promise<ScanPage & { items: Item[] }> {
+  async read(iterators: readonly StoreIterator[]): Promise<ScanPage & { items: Item[] }> {
     const shard = this.#shard;
     const range = this.#range;
     const { clock } = shard.context;
     const startedAt = clock.monotonic();
-    this.#bucketCount = Math.max(1, cursors.length);
-    await this.#prime(cursors, iterators);
+    await this.#prime(iterators);
     // Every page repeats this setup, so amortize it by reading for at least as long again.
     const primedAt = clock.monotonic();
     const end = primedAt + Math.max(range.budgetMs, primedAt - startedAt);
@@ -281,21 +291,43 @@ class ScanPageBuilder {
   }
 
   /** Reads the first keys of every bucket, without which the merge cannot emit anything. */
-  async #prime(
-    cursors: readonly BucketCursor[],
-    iterators: readonly StoreIterator[],
-  ): Promise<void> {
-    const share = Math.ceil(cursors.length / iterators.length);
+  async #prime(iterators: readonly StoreIterator[]): Promise<void> {
+    const share = Math.ceil(this.runs.length / iterators.length);
     const reads = iterators.map(async (iterator, i) => {
       const shared = { iterator, lastReader: null };
-      for (const cursor of cursors.slice(i * share, (i + 1) * share)) {
-        this.#iterators.set(cursor, shared);
-        await this.#refillCursor(cursor);
-      }
+      for (const run of this.runs.slice(i * share, (i + 1) * share))
+        await this.#primeRun(run, shared);
     });
     // Even after a failure, all reads must end before their iterators are closed.
     await Promise.allSettled(reads);
     await Promise.all(reads);
+  }
+
+  /**
+   * Hands the records of one read to as many cursors as they reach, and repeats that for the rest. The
+   * estimate omits other databases, among other things. So once a read has cost more than the seeks that
+   * it saved, the remaining cursors read on their own.
+   */
+  async #primeRun({ reads, records }: BucketRun<BucketCursor>, shared: SharedIterator) {
+    for (const cursor of reads) this.#iterators.set(cursor, shared);
+    let next = 0;
+    for (let isWorthwhile = true; isWorthwhile && reads.length - next > 1; ) {
+      const first = next;
+      shared.iterator.seek((reads[first] as BucketCursor).seekTarget());
+      shared.lastReader = null;
+      const count = Math.ceil(records * (1 - first / reads.length)) + RUN_SLACK_RECORDS;
+      const pairs = await shared.iterator.next(count);
+      if (this.#shard.detached) throw replicaReplacedError();
+      for (let index = 0; next < reads.length; next++) {
+        const cursor = reads[next] as BucketCursor;
+        index = cursor.addPage(pairs, index);
+        if (cursor.current !== undefined) this.#stored.push(cursor);
+        else if (!cursor.done) break;
+      }
+      const savedSeeks = next - first - 1;
+      isWorthwhile = pairs.length < savedSeeks * (records / reads.length + RECORDS_PER_SEEK);
+    }
+    for (const cursor of reads.slice(next)) await this.#refillCursor(cursor);
   }
 
   /**
@@ -353,8 +385,10 @@ class ScanPageBuilder {
 
   /** Advances the cursor at the top of the heap. Returns it if it needs a refill. */
   #advanceCursor(): BucketCursor | null {
-    const cursor = this.#stored.pop() as BucketCursor;
+    const cursor = this.#stored.peek() as BucketCursor;
     cursor.advance();
+    if (this.#range.byBucket && cursor.current !== undefined) return null;
+    this.#stored.pop();
     if (cursor.current !== undefined) this.#stored.push(cursor);
     else if (!cursor.done) return cursor;
     return null;
@@ -473,26 +507,28 @@ class BucketCursor {
     const pageSize = this.#range.reverse ? count + 1 : count;
     // A page stays empty while it has only keys that FLUSHDB removed, and there can be many of them.
     for (let size = pageSize; this.#page.length === 0 && !this.#ended; size *= REFILL_GROWTH)
-      this.#addPage(await iterator.next(Math.min(size, MAX_REFILL_KEYS)));
+      this.addPage(await iterator.next(Math.min(size, MAX_REFILL_KEYS)));
   }
 
-  #addPage(pairs: StorePage): void {
+  /**
+   * Takes its keys from a read that began at or before `seekTarget`.
+   *
+   * @returns The index of the first pair after the cursor's range, or the number of pairs.
+   */
+  addPage(pairs: StorePage, start = 0): number {
     if (pairs.length === 0) this.#ended = true;
-    for (const [raw, stored] of pairs) {
+    for (let index = start; index < pairs.length; index++) {
+      const [raw, stored] = pairs[index] as StorePage[number];
       const key = asBuffer(raw);
-      const prefixOrder = this.#keyPrefix.compare(key, 0, this.#keyPrefix.length);
-      if (prefixOrder !== 0) {
-        // A reverse seek may land on the empty key of the next database.
-        if (this.#range.reverse && prefixOrder < 0) continue;
-        this.#ended = true;
-        break;
-      }
+      const prefixOrder = this.#comparePrefix(key);
+      // Earlier buckets and tables come first in a run. A reverse seek may land in the next database.
+      if (this.#range.reverse ? prefixOrder > 0 : prefixOrder < 0) continue;
       const name = key.toString('latin1', DATA_KEY_HEADER_BYTES);
-      const location = this.#locate(name);
+      const location = prefixOrder === 0 ? this.#locate(name) : 'after';
       if (location === 'before') continue;
       if (location === 'after') {
         this.#ended = true;
-        break;
+        return index;
       }
       this.#last = name;
       this.keysRead++;
@@ -500,6 +536,16 @@ class BucketCursor {
       // Skip keys that FLUSHDB removed but GC has not yet deleted.
       if (record.meta.revision > this.#clearedUpTo) this.#page.push(record);
     }
+    return pairs.length;
+  }
+
+  /** Negative if a store key sorts before the keys of this bucket and database, and positive if after. */
+  #comparePrefix(key: Uint8Array): number {
+    for (let i = 0; i < DATA_KEY_HEADER_BYTES; i++) {
+      const order = (key[i] ?? -1) - (this.#keyPrefix[i] as number);
+      if (order !== 0) return order;
+    }
+    return 0;
   }
 
   /** The store key at which the next `refill` must start. */

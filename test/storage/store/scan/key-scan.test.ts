@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
 import { ReadMeter } from '../../../../src/storage/engine/read-meter.js';
+import { bucketOfKey } from '../../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
 import { del, GROUP, openShard, openState, put, refFor, scanAll } from '../helpers.js';
 
@@ -79,7 +80,7 @@ describe('scan', () => {
 
   it('reads only buckets that contain the prefix, including after a restart and its sweep', async () => {
     const memory = await openMemoryStore();
-    let reads = 0;
+    const readBuckets = new Set<number>();
     const store: OrderedStore = {
       ...memory,
       snapshot() {
@@ -88,9 +89,10 @@ describe('scan', () => {
           ...snapshot,
           iterate(range) {
             const iterator = snapshot.iterate(range);
-            const next = (count: number) => {
-              reads++;
-              return iterator.next(count);
+            const next = async (count: number) => {
+              const pairs = await iterator.next(count);
+              for (const [key] of pairs) readBuckets.add(bucketOfKey(key));
+              return pairs;
             };
             return { next, seek: (key) => iterator.seek(key), close: () => iterator.close() };
           },
@@ -100,21 +102,21 @@ describe('scan', () => {
     const opened = await openShard({ store });
     for (let i = 0; i < 1000; i++) await put(opened.shard, `user:${i % 250}:${i}`, 'v');
     await opened.state.flush();
-    const countPrefixScanReads = async (shard: ShardState): Promise<number> => {
-      const before = reads;
-      const found = await scanAll(shard, { from: 'user:42:', to: 'user:42;' });
+    const countReadBuckets = async (shard: ShardState): Promise<number> => {
+      readBuckets.clear();
+      const found = await scanAll(shard, { count: 5, from: 'user:42:', to: 'user:42;' });
       expect(found.map(([name]) => name)).toEqual([292, 42, 542, 792].map((i) => `user:42:${i}`));
-      return reads - before;
+      return readBuckets.size;
     };
-    // At most two reads per bucket: one for its keys and one to find the end.
-    expect(await countPrefixScanReads(opened.shard)).toBeLessThan(12);
+    // A read may end in one of the following buckets.
+    expect(await countReadBuckets(opened.shard)).toBeLessThan(30);
     await opened.state.close();
 
     const { state } = await openState({ store });
     const shard = state.shard(GROUP);
-    expect(await countPrefixScanReads(shard)).toBeGreaterThan(100);
+    expect(await countReadBuckets(shard)).toBeGreaterThan(100);
     await state.sweep();
-    expect(await countPrefixScanReads(shard)).toBeLessThan(12);
+    expect(await countReadBuckets(shard)).toBeLessThan(30);
     await state.close();
   });
 
