@@ -91,6 +91,8 @@ export interface GroupRequest extends Summary {
 /** Limits on a group of pipelined commands. */
 export const MAX_GROUPED_REQUESTS = 256;
 export const MAX_GROUPED_BYTES = 256 * 1024;
+/** A write whose average command has this size is subject to flow control. See write-window.ts. */
+export const LARGE_WRITE_BYTES = 32 * 1024;
 
 export type BatchMember = CommandRequest | OnceRequest;
 

@@ -33,7 +33,7 @@ import type { NodeMetrics } from '../common/metrics.js';
 import type { MonoMs } from '../common/time.js';
 import { Phase } from '../common/trace.js';
 import { WaitQueue } from '../common/wait-queue.js';
-import { isPublishRequest, namedKeys, type Request } from '../kv/request.js';
+import { isPublishRequest, LARGE_WRITE_BYTES, namedKeys, type Request } from '../kv/request.js';
 import type { MemoryBudget } from '../memory/budget.js';
 import type { GroupId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
@@ -66,7 +66,6 @@ const MIN_LIMITS = {
   /** Writes with a request ID never wait here, to keep each session's order. Shards drop the late ones. */
   sessionWrite: 256,
 };
-const LARGE_WRITE_BYTES = 32 * 1024;
 const SAMPLED_KEYS = 8;
 const ALL_SHARDS = 'all';
 /** Shedding ends after this long without a refusal, and give-ups are forgotten after this long without one. */

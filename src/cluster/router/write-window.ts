@@ -7,6 +7,7 @@
  */
 import type { Clock, Timer } from '../../common/clock.js';
 import type { MonoMs } from '../../common/time.js';
+import { LARGE_WRITE_BYTES } from '../../kv/request.js';
 
 const MIB = 1024 * 1024;
 
@@ -140,7 +141,7 @@ export class WriteWindows {
 
   /** Returns the window for commands of this size, or null for small ones. */
   pick(commandBytes: number): WriteWindow | null {
-    if (commandBytes < MIB / 32) return null;
+    if (commandBytes < LARGE_WRITE_BYTES) return null;
     return commandBytes < MIB / 4 ? this.#medium : this.#large;
   }
 

@@ -10,6 +10,7 @@ import type { Trace } from '../../common/trace.js';
 import { companionsOf, MAX_COMPANIONS } from '../../kv/companions.js';
 import {
   isPublishRequest,
+  LARGE_WRITE_BYTES,
   MAX_GROUPED_BYTES,
   MAX_GROUPED_REQUESTS,
   type Request,
@@ -21,6 +22,15 @@ import type { QueuedCommand } from '../connection/client.js';
 import type { TrackedCommand } from '../connection/tracker.js';
 import { type RegisteredCommand, register } from '../registry.js';
 import { isPerSlot, type Ordering } from './ordering.js';
+
+/**
+ * Replaces `MAX_GROUPED_BYTES` for a group of large commands, which would otherwise take a commit for
+ * every two values of 100 KB. The write window limits how much of them can be ahead of a small write.
+ */
+export const MAX_LARGE_GROUP_BYTES = 1024 * 1024;
+
+const fitsInGroup = (commands: number, bytes: number): boolean =>
+  bytes <= (bytes >= commands * LARGE_WRITE_BYTES ? MAX_LARGE_GROUP_BYTES : MAX_GROUPED_BYTES);
 
 /** The `entry` of a reply that is queued without a command. See `fromEncodedReply`. */
 const PLACEHOLDER_ENTRY = register({
@@ -169,7 +179,7 @@ export class Lane {
     const onlyPublishes = isPublishRequest(first.request as Request);
     for (let next = this.head; next !== null; next = next.nextInLane) {
       bytes += (next.request as Request).bytes;
-      const isFull = bytes > MAX_GROUPED_BYTES || group.length === maxMembers;
+      const isFull = !fitsInGroup(group.length + 1, bytes) || group.length === maxMembers;
       if (next !== first && (isFull || !next.mayJoinGroup || isBlocked(next))) break;
       if (onlyPublishes && !isPublishRequest(next.request as Request)) break;
       group.push(next);

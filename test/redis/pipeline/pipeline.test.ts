@@ -6,7 +6,8 @@ import { errorReply } from '../../../src/api/reply.js';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { REPLY_TOO_LARGE } from '../../../src/kv/handler/errors.js';
-import { commandsOf, MAX_GROUPED_BYTES, MAX_GROUPED_REQUESTS } from '../../../src/kv/request.js';
+import { commandRequest, commandsOf, MAX_GROUPED_REQUESTS } from '../../../src/kv/request.js';
+import { Lane, MAX_LARGE_GROUP_BYTES, PendingCommand } from '../../../src/redis/pipeline/lane.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from '../support/fake-server.js';
 import { type Plain, plain, RespClient } from '../support/resp-client.js';
 
@@ -154,13 +155,28 @@ describe('a pipeline', () => {
 
   it('limits the members and bytes of a group', async () => {
     const { fake, client } = await open('manual');
-    const large = `SET a ${'x'.repeat(MAX_GROUPED_BYTES)}`;
+    const large = `SET a ${'x'.repeat(MAX_LARGE_GROUP_BYTES)}`;
     const replies = client.pipeline(
       split(...repeat(MAX_GROUPED_REQUESTS + 2, 'DEL a'), large, 'DEL a'),
     );
     for (const names of [repeat(MAX_GROUPED_REQUESTS, 'del').join(' '), 'del del', 'set', 'del'])
       await serve(fake, names);
     expect((await replies).slice(-2)).toEqual(['+OK', 1]);
+  });
+
+  it.each([
+    { valueBytes: 100_000, members: 10 },
+    // These bypass the write window, so only the size of their group protects other clients.
+    { valueBytes: 30_000, members: 8 },
+  ])('groups $members values of $valueBytes bytes', ({ valueBytes, members }) => {
+    const lane = new Lane(null);
+    const args = [Buffer.from('a'), Buffer.alloc(valueBytes)];
+    for (let i = 0; i < 20; i++) {
+      const pending = PendingCommand.fromEncodedReply([]);
+      pending.request = commandRequest({ name: 'set', database: 0, args });
+      lane.push(pending);
+    }
+    expect(lane.nextGroup(() => false)).toHaveLength(members);
   });
 
   it('sends the members after a prefix again, in smaller groups at first', async () => {
