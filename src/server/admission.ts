@@ -27,6 +27,7 @@ import {
   type Router,
 } from '../cluster/router/types.js';
 import { EVENT_LOOP_LIMITS } from '../cluster/txn/limits.js';
+import { must } from '../common/assert.js';
 import { RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';
@@ -105,6 +106,29 @@ interface Arrival {
   readonly wasConnected: boolean;
   /** Whether other requests were answered while this one waited beyond the target, which rules out an outage. */
   hasSeenProgress: boolean;
+}
+
+const toArrival = (
+  routed: Routed,
+  requester: Requester,
+  done: Done,
+  arrivedAt: MonoMs,
+): Arrival => ({
+  routed,
+  requester,
+  done,
+  arrivedAt,
+  wasConnected: routed.wasConnected ?? !requester.hasLeft,
+  hasSeenProgress: false,
+});
+
+/** A write that waits in front of admission control, at the write fence. */
+export interface HeldWrite {
+  /**
+   * Call when the wait begins, and then at intervals, which also notices if the client gives up. If it
+   * returns true, the write gets {@link SHED} after the usual delay, and must not be routed.
+   */
+  refuseIfShedding(now: MonoMs): boolean;
 }
 
 interface AdmissionDeps {
@@ -247,6 +271,34 @@ class Limiter {
     this.#shedUntil = now + CALM_MS;
   }
 
+  /** Call repeatedly while a request waits. True, once, if its client has left although others were answered. */
+  #hasGivenUp(arrival: Arrival): boolean {
+    const { requester, arrivedAt, hasSeenProgress } = arrival;
+    arrival.hasSeenProgress = !requester.hasLeft && this.#respondedAt > arrivedAt + TARGET_MS;
+    return requester.hasLeft && hasSeenProgress;
+  }
+
+  /**
+   * Treats a write at the write fence like one in this limiter's queue. Otherwise a storm on a few keys
+   * would go unnoticed:
+   *
+   * 1. A client gives up on its write to `k`, so the new writes to `k` wait at the fence.
+   * 2. Their clients give up too, and the next writes wait for theirs.
+   * 3. Only abandoned writes pass the fence, in so few groups that the limit is never reached.
+   */
+  refuseIfShedding(held: Arrival, now: MonoMs): boolean {
+    const { requester } = held;
+    // While other writes are fast, the cause is one stuck key, and shedding would not help.
+    if (this.#hasGivenUp(held) && this.#slowIntervals > 1) this.#onGiveUp(requester, now);
+    if (now >= this.#shedUntil) return false;
+    if (!requester.hasLeft) {
+      if (requester.isMidPipeline) return false;
+      if (this.#slowIntervals > MIN_SLOW_INTERVALS) this.#shedUntil = now + CALM_MS;
+    }
+    this.#refuse(held);
+    return true;
+  }
+
   #dequeue(now: MonoMs): void {
     // The router may respond synchronously.
     if (this.#isDequeuing) return;
@@ -269,10 +321,8 @@ class Limiter {
     this.#limitReachedAt = now;
     let newest: Arrival | null = null;
     for (const arrival of this.#waiting) {
-      const { routed, requester, arrivedAt } = arrival;
-      if (!requester.hasLeft) arrival.hasSeenProgress ||= this.#respondedAt > arrivedAt + TARGET_MS;
-      else if (arrival.hasSeenProgress) this.#onGiveUp(requester, now);
-      if (now < routed.deadline) newest = arrival;
+      if (this.#hasGivenUp(arrival)) this.#onGiveUp(arrival.requester, now);
+      if (now < arrival.routed.deadline) newest = arrival;
       else this.#onDeadline(arrival, now);
     }
     // Without any response, the requests in flight may be waiting for a lock or another shard. The newest
@@ -287,8 +337,7 @@ class Limiter {
     this.#waiting.delete(arrival);
     if (isPatient(arrival.requester)) this.#route(arrival, now);
     else {
-      if (arrival.hasSeenProgress && !arrival.requester.hasLeft)
-        this.#onGiveUp(arrival.routed, now);
+      if (arrival.hasSeenProgress) this.#onGiveUp(arrival.routed, now);
       arrival.done(TIMED_OUT);
     }
   }
@@ -328,6 +377,8 @@ function spansShards(work: Request, routing: AdmissionDeps['routing']): boolean 
 export class AdmissionControl implements Router {
   readonly #deps: AdmissionDeps;
   readonly #limiters = new Map<Scope, Partial<Record<WorkClass, Limiter>>>();
+  /** By client, the functions that send its delayed refusals. Each has an effect only once. */
+  readonly #delayedRefusals = new WeakMap<Requester, Set<() => void>>();
   #pendingRefusals = 0;
   #nextLogAt = 0;
   #argumentBytes = 0;
@@ -398,33 +449,48 @@ export class AdmissionControl implements Router {
   }
 
   #admit(routed: Routed, arrivedAt: MonoMs, now: MonoMs, done: Done): void {
-    const { requester, work } = routed;
-    const { router, routing } = this.#deps;
-    const workClass = classify(routed, routing);
-    const route = workClass && routing.route(work.primaryBucket);
-    // Waiting for an election is not overload.
-    if (!requester || !route || routing.leader(route.group) === null) {
-      routed.deadline = deadlineAfter(routed, {
-        reason: 'back-pressure',
-        waitedMs: now - arrivedAt,
-      });
-      routed.trace?.enter(Phase.routing, now);
-      router.execute(routed, done);
+    const { requester } = routed;
+    const limiter = requester && this.#limiterFor(routed);
+    if (limiter) {
+      limiter.submit(toArrival(routed, requester, done, arrivedAt), now);
       return;
     }
-    const arrival = {
-      routed,
-      requester,
-      done,
-      arrivedAt,
-      wasConnected: routed.wasConnected ?? !requester.hasLeft,
-      hasSeenProgress: false,
-    };
-    const shard = workClass === 'crossShard' ? ALL_SHARDS : route.group;
-    this.#limiter(shard, workClass).submit(arrival, now);
+    routed.deadline = deadlineAfter(routed, { reason: 'back-pressure', waitedMs: now - arrivedAt });
+    routed.trace?.enter(Phase.routing, now);
+    this.#deps.router.execute(routed, done);
   }
 
-  #limiter(shard: Scope, workClass: WorkClass): Limiter {
+  /**
+   * Registers a write that waits at the write fence.
+   *
+   * @param onRefused - Called only after `refuseIfShedding` has returned true.
+   */
+  hold(routed: Routed, onRefused: Done): HeldWrite {
+    const requester = must(routed.requester, 'the requester of a held write');
+    const held = toArrival(routed, requester, onRefused, this.#deps.routing.clock.monotonic());
+    let limiter: Limiter | null = null;
+    return {
+      refuseIfShedding: (now) => {
+        limiter ??= this.#limiterFor(routed);
+        return limiter?.refuseIfShedding(held, now) ?? false;
+      },
+    };
+  }
+
+  /** Cuts short the client's delayed refusals, because later writes to their keys wait for them. */
+  abandon(requester: Requester): void {
+    for (const refusal of this.#delayedRefusals.get(requester) ?? [])
+      this.#deps.routing.clock.defer(refusal);
+  }
+
+  /** Returns null if the request is never delayed or shed. */
+  #limiterFor(routed: Routed): Limiter | null {
+    const { routing } = this.#deps;
+    const workClass = classify(routed, routing);
+    const route = workClass && routing.route(routed.work.primaryBucket);
+    // Waiting for an election is not overload.
+    if (!route || routing.leader(route.group) === null) return null;
+    const shard = workClass === 'crossShard' ? ALL_SHARDS : route.group;
     let limiters = this.#limiters.get(shard);
     if (limiters === undefined) {
       limiters = {};
@@ -441,11 +507,15 @@ export class AdmissionControl implements Router {
     const now = routing.clock.monotonic();
     const { min, perPending, max } = REFUSAL_DELAY_MS;
     const delayMs = Math.min(max, min + perPending * this.#pendingRefusals++) - (now - arrivedAt);
-    // A client that has left does not retry, and later writes to its keys wait for this response.
-    routing.clock.after(requester.hasLeft ? 0 : Math.max(0, Math.floor(delayMs)), () => {
+    const delayed = this.#delayedRefusals.get(requester) ?? new Set();
+    const refusal = (): void => {
+      if (!delayed.delete(refusal)) return;
       this.#pendingRefusals--;
       done(SHED);
-    });
+    };
+    this.#delayedRefusals.set(requester, delayed.add(refusal));
+    // A client that has left does not retry, and later writes to its keys wait for this response.
+    routing.clock.after(requester.hasLeft ? 0 : Math.max(0, Math.floor(delayMs)), refusal);
     const total = ++metrics.shedRequests;
     if (now < this.#nextLogAt) return;
     this.#nextLogAt = now + LOG_INTERVAL_MS;

@@ -49,7 +49,7 @@ import {
   membersOf,
   type Request,
 } from '../kv/request.js';
-import { ROUTED_ARGUMENT_BYTES, SHED } from './admission.js';
+import { type AdmissionControl, type HeldWrite, ROUTED_ARGUMENT_BYTES, SHED } from './admission.js';
 import { WriteSet } from './write-set.js';
 
 /** How often the deadlines of waiting writes are checked. */
@@ -64,6 +64,9 @@ const TIMED_OUT = new RkvError(
   "a disconnected client's earlier write to the same keys has not finished",
 );
 const DROPPED = new RkvError('TIMEOUT', 'the client left before the write could start');
+
+/** The router behind the fence. Admission control can also refuse the writes that wait here. */
+type GuardedRouter = Router & Partial<Pick<AdmissionControl, 'hold'>>;
 
 /** Keys that later writes must not touch yet. */
 interface HeldKeys {
@@ -97,6 +100,8 @@ interface Waiter extends HeldKeys {
   readonly queuedAt: MonoMs;
   /** When `#checkWaiters` last visited the write. */
   checkedAt: MonoMs;
+  /** Set once the write has to wait. */
+  held: HeldWrite | undefined;
 }
 
 /** What a write can wait for. */
@@ -142,8 +147,7 @@ class Client {
 interface Write {
   readonly client: Client;
   readonly position: number;
-  /** The router behind the fence. */
-  readonly router: Router;
+  readonly router: GuardedRouter;
   readonly routed: Routed;
   readonly done: (response: RoutedResponse) => void;
   /** Null until the write is abandoned. */
@@ -247,13 +251,16 @@ export class WriteFence {
   }
 
   /** Puts the fence in front of a router. Reads, and requests without a `requester`, pass freely. */
-  guard(router: Router): Required<Router> {
+  guard(router: GuardedRouter): Required<Router> {
     return {
       execute: (routed, done) => {
         if (!routed.work.isWrite || routed.requester === undefined) router.execute(routed, done);
         else this.#submit(this.#clientOf(routed.requester), router, routed, done);
       },
-      abandon: (requester, backlog) => this.#abandon(this.#clientOf(requester), backlog),
+      abandon: (requester, backlog) => {
+        this.#abandon(this.#clientOf(requester), backlog);
+        router.abandon?.(requester);
+      },
     };
   }
 
@@ -272,7 +279,7 @@ export class WriteFence {
     return client.backlogClaim?.position ?? ++this.#lastPosition;
   }
 
-  #submit(client: Client, router: Router, routed: Routed, done: Write['done']): void {
+  #submit(client: Client, router: GuardedRouter, routed: Routed, done: Write['done']): void {
     const position = this.#nextPosition(client);
     const write: Write = {
       client,
@@ -347,6 +354,7 @@ export class WriteFence {
       mayJoinGroup,
       queuedAt: now,
       checkedAt: now,
+      held: undefined,
     };
   }
 
@@ -354,6 +362,8 @@ export class WriteFence {
     const { write, client } = waiter;
     // Admission control detects overload by the clients that give up, including those that do so here.
     write.routed.wasConnected ??= write.claim === null;
+    waiter.held = write.router.hold?.(write.routed, (refusal) => this.#finish(write, refusal));
+    if (waiter.held?.refuseIfShedding(waiter.queuedAt)) return;
     this.#waiters.add(waiter);
     client.waiters.add(waiter);
     this.#waitingBytes += heapBytes(write);
@@ -397,6 +407,7 @@ export class WriteFence {
       write.dependsOnLongCommand = false;
       // An abandoned pop would remove an element that no client receives.
       if (write.claim !== null && isBlockingRequest(routed.work)) this.#fail(waiter, DROPPED);
+      else if (waiter.held?.refuseIfShedding(now)) this.#dequeue(waiter);
       else if (now >= routed.deadline) {
         reportOverdue(this.#findBlocker(waiter));
         this.#fail(waiter, TIMED_OUT);

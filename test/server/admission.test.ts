@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ShardRoute } from '../../src/cluster/router/routing-table.js';
-import type { Routed, RoutedResponse } from '../../src/cluster/router/types.js';
+import type { Routed, RoutedResponse, Router } from '../../src/cluster/router/types.js';
 import type { Clock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
 import { commandRequest } from '../../src/kv/request.js';
@@ -41,32 +41,38 @@ class Model {
     defer: (run) => void this.#timers.push({ at: this.now, run }),
   };
   capacity = CAPACITY;
-  readonly admission = new AdmissionControl({
-    router: {
-      execute: (routed, done) => {
-        this.routed.push(routed);
-        if (routed.work === LOCKED) return;
-        if (this.roundTripMs === 0) this.queue.push(done);
-        else this.#timers.push({ at: this.now + this.roundTripMs, run: () => done(this.response) });
+  readonly admission = this.addNode();
+
+  /** Returns the admission control of a further node, whose requests go to the same shard. */
+  addNode(): AdmissionControl {
+    return new AdmissionControl({
+      router: {
+        execute: (routed, done) => {
+          this.routed.push(routed);
+          if (routed.work === LOCKED) return;
+          if (this.roundTripMs === 0) this.queue.push(done);
+          else
+            this.#timers.push({ at: this.now + this.roundTripMs, run: () => done(this.response) });
+        },
       },
-    },
-    routing: {
-      clock: this.clock,
-      route: (bucket) => ({ group: bucket < 128 ? 1 : 2 }) as ShardRoute,
-      firstBuckets: () => [0, 128],
-      leader: () => this.leader,
-    },
-    scheduler: { delayMs: 0 },
-    logger: { warn: this.warn },
-    metrics: this.metrics,
-    memory: new MemoryBudget(16 * 1024 ** 2),
-    writeCredits: {
-      indexes: new Map(),
-      trySpend: () => true,
-      onAnswered: () => undefined,
-      onGrant: null,
-    },
-  });
+      routing: {
+        clock: this.clock,
+        route: (bucket) => ({ group: bucket < 128 ? 1 : 2 }) as ShardRoute,
+        firstBuckets: () => [0, 128],
+        leader: () => this.leader,
+      },
+      scheduler: { delayMs: 0 },
+      logger: { warn: this.warn },
+      metrics: this.metrics,
+      memory: new MemoryBudget(16 * 1024 ** 2),
+      writeCredits: {
+        indexes: new Map(),
+        trySpend: () => true,
+        onAnswered: () => undefined,
+        onGrant: null,
+      },
+    });
+  }
 
   send(patienceMs: number, next?: () => void): void {
     const leavesAt = this.now + patienceMs;
@@ -120,27 +126,53 @@ class Model {
 describe('behind the write fence', () => {
   const capacity = 200;
 
-  /** Writes to `keyCount` keys in turn, and tells the fence when a client gives up. */
+  /** Writes to `keyCount` keys through all nodes in turn, and tells the fence when a client gives up. */
   class FencedModel extends Model {
-    readonly #router = new WriteFence(this.clock).guard(this.admission);
+    readonly #routers: Required<Router>[];
+    readonly answeredByNode: number[];
     keyCount = 1;
     #sent = 0;
 
+    constructor(nodeCount = 1) {
+      super();
+      this.#routers = Array.from({ length: nodeCount }, () =>
+        new WriteFence(this.clock).guard(this.addNode()),
+      );
+      this.answeredByNode = this.#routers.map(() => 0);
+    }
+
     override send(patienceMs: number): void {
+      const node = this.#sent % this.#routers.length;
+      const key = `{k}${this.#sent++ % this.keyCount}`;
+      this.write(commandRequest(command('incr', key)), patienceMs, node);
+    }
+
+    write(work: Routed['work'], patienceMs: number, node = 0) {
+      const router = this.#routers[node]!;
       const requester = { hasLeft: false, isPatient: true };
-      const work = commandRequest(command('incr', `{k}${this.#sent++ % this.keyCount}`));
       // Distinct authorities prevent groups, which this model would serve at the cost of one write.
       const authority = {} as Routed['authority'];
       const routed = { work, requestId: null, requester, authority, deadline: this.now + 5000 };
-      let isAnswered = false;
-      this.#router.execute(routed as Routed, (response) => {
-        isAnswered = true;
-        if (!(response instanceof RkvError) && !requester.hasLeft) this.answeredInTime++;
+      const call: { response?: RoutedResponse } = {};
+      router.execute(routed as Routed, (response) => {
+        call.response = response;
+        if (response instanceof RkvError || requester.hasLeft) return;
+        this.answeredInTime++;
+        this.answeredByNode[node]!++;
       });
       this.clock.after(patienceMs, () => {
-        if (!isAnswered) this.#router.abandon(Object.assign(requester, { hasLeft: true }));
+        if (call.response === undefined)
+          router.abandon(Object.assign(requester, { hasLeft: true }));
       });
+      return call;
     }
+  }
+
+  /** Overloads the shard until its node sheds load. */
+  function sheddingModel(): FencedModel {
+    const model = Object.assign(new FencedModel(), { keyCount: 10_000, capacity });
+    expect(model.run(2, 3 * capacity).refused).toBeGreaterThan(0);
+    return model;
   }
 
   it.each([1, 300])(
@@ -152,6 +184,59 @@ describe('behind the write fence', () => {
       Object.assign(model, { capacity, leader: 1 });
       model.run(4, 1.5 * capacity);
       expect(model.run(5, 1.5 * capacity).answered).toBeGreaterThan(0.7 * capacity);
+    },
+  );
+
+  it('notices a storm in which all new writes wait for abandoned ones', () => {
+    const model = Object.assign(new FencedModel(), { keyCount: 8, roundTripMs: 1200 });
+    model.run(1, capacity);
+    // Each key now has abandoned writes, which run one after the other.
+    model.roundTripMs = 400;
+    model.run(4, capacity);
+    expect(model.run(2, capacity).answered).toBeGreaterThan(0.7 * capacity);
+  });
+
+  it('refuses a waiting write while shedding, and never routes it', () => {
+    const model = sheddingModel();
+    model.run(0.5, 0);
+    model.write(LOCKED, TICK_MS);
+    model.run(0.02, 0);
+    const work = commandRequest(command('incr', '{k}locked'));
+    const call = model.write(work, 1000);
+    model.run(6, 0);
+    expect(call.response).toBe(SHED);
+    expect(model.routed.some((routed) => routed.work === work)).toBe(false);
+  });
+
+  it('ends the delay of a refusal when its client leaves, which frees its keys', () => {
+    const model = sheddingModel();
+    for (let i = 0; i < 2000; i++) model.send(1000);
+    const [left, stayed] = [model.write(INCR, TICK_MS), model.write(LOCKED, 1000)];
+    model.run(0.05, 0);
+    expect([left.response, stayed.response]).toEqual([SHED, undefined]);
+  });
+
+  it('does not refuse a bystander because clients give up on one stuck key', () => {
+    const model = Object.assign(new FencedModel(), { keyCount: 1000 });
+    for (let i = 0; i < 30; i++) {
+      for (let j = 0; j < (i === 0 ? 1 : 10); j++) model.write(LOCKED, i === 0 ? TICK_MS : 500);
+      expect(model.run(0.1, capacity).refused).toBe(0);
+    }
+    expect(model.run(1, capacity)).toEqual({ answered: capacity, refused: 0 });
+  });
+
+  it.each([3, 13])(
+    'keeps the shard busy while all nodes shed at %i times its capacity, and recovers',
+    (factor) => {
+      const model = Object.assign(new FencedModel(3), { keyCount: 1000, capacity: 300 });
+      model.run(3, factor * model.capacity);
+      model.answeredByNode.fill(0);
+      expect(model.run(2, factor * model.capacity).refused).toBeGreaterThan(0);
+      for (const answered of model.answeredByNode)
+        expect(answered / 2).toBeGreaterThan((0.8 * model.capacity) / 3);
+      expect(model.warn).toHaveBeenCalledTimes(3);
+      model.run(3, 100);
+      expect(model.run(1, 100)).toEqual({ answered: 100, refused: 0 });
     },
   );
 });

@@ -104,7 +104,7 @@ export interface Router {
   execute(routed: Routed, done: (response: RoutedResponse) => void): void;
   /**
    * Call when a client stops waiting for its replies. Its unfinished writes then run before later writes
-   * to their keys, or not at all. Only a router that a `WriteFence` guards has this method.
+   * to their keys, or not at all. That order needs a `WriteFence` in front of the router.
    *
    * @param backlog - Holds up later writes until the next call without one.
    */
