@@ -23,7 +23,9 @@ import { ENDURANCE_SCENARIO } from './bench/endurance.js';
 import { FAILOVER_SCENARIO } from './bench/failover.js';
 import { IDIOM_SCENARIO } from './bench/idioms.js';
 import { INTERFACE_SCENARIO } from './bench/interfaces/scenario.js';
+import { OVERLOAD_SCENARIO } from './bench/overload.js';
 import { QUEUE_COST_SCENARIO } from './bench/queue-costs.js';
+import { QUORUM_READ_SCENARIO } from './bench/quorum-reads.js';
 import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
 import { COLD_SEARCH_SCENARIO } from './bench/search/cold.js';
@@ -47,6 +49,8 @@ const SCENARIOS = [
   WEB_SCENARIO,
   SEQUENTIAL_SCENARIO,
   SCALE_OUT_SCENARIO,
+  QUORUM_READ_SCENARIO,
+  OVERLOAD_SCENARIO,
   FAILOVER_SCENARIO,
   ...BULLMQ_SCENARIOS,
   QUEUE_COST_SCENARIO,

@@ -13,18 +13,22 @@ const PATIENCE_MS = 1000;
 /** Opening thousands of sockets at once would take longer than their patience, before any could send. */
 const MAX_SENDS_PER_TURN = 128;
 const CALM_RATE = 300;
-const [STORM_START_S, STORM_END_S, END_S] = [1, 9, 12];
+/** The seconds of calm before the storm, of the storm, and of calm after it. */
+const SECONDS = { before: 1, storm: 8, after: 3 };
 const KEYS = Array.from({ length: 1000 }, (_, i) => `storm:${i}`);
 const SCRIPT = `"for _, key in ipairs(KEYS) do redis.call('INCR', key) end return 1"`;
 
 const randomKey = (count = KEYS.length) => KEYS[Math.floor(Math.random() * count)];
-const multi = () => `MULTI\r\nINCR ${randomKey(8)}\r\nINCR ${randomKey(8)}\r\nEXEC\r\n`;
+const multiOn = (keyCount: number) => () =>
+  `MULTI\r\nINCR ${randomKey(keyCount)}\r\nINCR ${randomKey(keyCount)}\r\nEXEC\r\n`;
+const multi = multiOn(8);
 const EXEC_END = /(\*-1|:\d+\r\n:\d+|QUEUED\r\n-.*)\r\n$/;
 
 /** Each step is a round trip: its request, and the end of its reply. Success adds `increments` to the keys. */
 const LOADS = {
   incr: { increments: 1, steps: [[() => `INCR ${randomKey()}\r\n`, /\n$/]] },
   multi: { increments: 2, steps: [[multi, EXEC_END]] },
+  spreadMulti: { increments: 2, steps: [[multiOn(KEYS.length), EXEC_END]] },
   watch: {
     increments: 2,
     steps: [
@@ -58,13 +62,15 @@ export async function retryStorm(
   { redisPorts, httpPorts }: Record<'redisPorts' | 'httpPorts', readonly number[]>,
   load: keyof typeof LOADS = 'incr',
   rate = 5000,
+  { before, storm, after } = SECONDS,
 ): Promise<Figures> {
   const { increments, steps } = LOADS[load];
   const ports = load === 'http' ? httpPorts : redisPorts;
-  const zeros = () => Array<number>(END_S + 2).fill(0);
+  const endSecond = before + storm + after;
+  const zeros = () => Array<number>(endSecond + 2).fill(0);
   const figures: Figures = { answered: zeros(), refused: zeros(), timedOut: zeros() };
   const start = performance.now();
-  const second = () => Math.min(END_S + 1, Math.floor((performance.now() - start) / 1000));
+  const second = () => Math.min(endSecond + 1, Math.floor((performance.now() - start) / 1000));
   const idle: PooledConnection[] = [];
   /** The time of each request in flight, oldest first. */
   const busy = new Map<PooledConnection, number>();
@@ -113,10 +119,10 @@ export async function retryStorm(
     connection.socket.write(steps[0][0]());
   }
 
-  for (let due = 0, last = start; second() < END_S || busy.size > 0; await sleep(5)) {
+  for (let due = 0, last = start; second() < endSecond || busy.size > 0; await sleep(5)) {
     const now = performance.now();
-    const isOver = second() >= END_S;
-    const isStorm = second() >= STORM_START_S && second() < STORM_END_S;
+    const isOver = second() >= endSecond;
+    const isStorm = second() >= before && second() < before + storm;
     due += ((now - last) / 1000) * (isStorm ? rate : CALM_RATE);
     last = now;
     for (const [connection, sentAt] of busy) {
