@@ -19,6 +19,8 @@ export const MAX_NEIGHBORS = 10_000;
 export const MAX_SEARCH_TIMEOUT_MS = 60_000;
 /** What one query may hold in one shard: candidates, the best matches, and their documents. */
 export const MAX_SEARCH_MEMORY_BYTES = 32 * MIB;
+/** A query may hold this much in each shard, and on its own node, even if others have used up the memory. */
+export const GUARANTEED_SEARCH_BYTES = 64 * KIB;
 
 /** The state of one index in some buckets. All fields add up across shards. */
 export interface IndexStats {

@@ -1,6 +1,6 @@
 /** Bounds the searches that a node gathers at once, their time, and the memory of their parts. */
 
-import { MAX_SEARCH_TIMEOUT_MS } from '../../api/search.js';
+import { GUARANTEED_SEARCH_BYTES, MAX_SEARCH_TIMEOUT_MS } from '../../api/search.js';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/time.js';
@@ -28,8 +28,6 @@ const MAX_SMALL_HITS = 128;
 
 /** For the parts of all searches, before `MemoryBudget.scaled`. */
 const MAX_GATHERED_BYTES = 256 * 1024 * 1024;
-/** A search may hold this much even if others have used up the memory. */
-const GUARANTEED_BYTES = 64 * 1024;
 
 const TOO_MANY = new RkvError(
   'OVERLOADED',
@@ -180,7 +178,7 @@ export class SearchLimits {
 
   /** @param ownBytes - What the search would hold in total. */
   #reserve(bytes: number, ownBytes: number): void {
-    if (bytes <= 0 || ownBytes <= GUARANTEED_BYTES) this.#memory.charge('searches', bytes);
+    if (bytes <= 0 || ownBytes <= GUARANTEED_SEARCH_BYTES) this.#memory.charge('searches', bytes);
     else if (ownBytes > this.#maxBytes) {
       const limit = `${this.#maxBytes} bytes on this node (see --memory)`;
       throw new RkvError('LIMIT', `the results of all shards exceed ${limit}; ${ADVICE}`);

@@ -1,6 +1,6 @@
 /** The time and memory of one search in one shard. */
 
-import { MAX_SEARCH_MEMORY_BYTES } from '../../../api/search.js';
+import { GUARANTEED_SEARCH_BYTES, MAX_SEARCH_MEMORY_BYTES } from '../../../api/search.js';
 import type { Clock } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
 import type { Steps } from '../../../common/steps.js';
@@ -65,7 +65,8 @@ export class SearchBudget {
 
   /** Frees memory if `bytes` is negative. */
   charge(bytes: number): void {
-    if (bytes <= 0) this.#memory.charge('searches', bytes);
+    if (bytes <= 0 || this.#bytes + bytes <= GUARANTEED_SEARCH_BYTES)
+      this.#memory.charge('searches', bytes);
     else if (this.#bytes + bytes > MAX_SEARCH_MEMORY_BYTES) throw TOO_LARGE;
     else if (!this.#memory.tryReserve('searches', bytes))
       throw this.#memory.refusal('the query', bytes);

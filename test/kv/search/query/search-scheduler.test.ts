@@ -206,4 +206,14 @@ describe('the queries of a node', () => {
     });
     expect(memory.usage().searches).toBe(0);
   });
+
+  it("run if they are small, although the indexer has overdrawn the node's memory", async () => {
+    const memory = new MemoryBudget();
+    memory.charge('indexing', 2 * memory.sharedBytes);
+    const { scheduler } = setup(memory);
+    await scheduler.run(TICKET, async (budget) => {
+      budget.charge(10_000);
+      expect(() => budget.charge(100_000)).toThrow(/retry later/);
+    });
+  });
 });
