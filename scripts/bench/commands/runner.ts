@@ -12,6 +12,8 @@ import { type TimedReplies, timePipeline } from './timing.js';
 /** A case is repeated until it has run this often, or for this long with its untimed commands. */
 const MAX_RUNS = 10;
 const ENOUGH_MS = 50;
+/** A first run includes compiling the handler, so the first few runs get more time. */
+const FIRST_RUNS = { count: 3, enoughMs: 300 };
 /** After a pipeline of this duration, followers and flushes would disturb the next one. */
 const BUSY_MS = 20;
 const WARM_UP_CALLS = 500;
@@ -89,11 +91,12 @@ export class CaseRunner {
     const durations: number[] = [];
     let replyDigest = '';
     const start = performance.now();
+    const enoughMs = () => (durations.length < FIRST_RUNS.count ? FIRST_RUNS.enoughMs : ENOUGH_MS);
     do {
       const { ms, replies } = await this.#run(each, commands);
       replyDigest ||= digest(each.agreement === 'success' ? [] : replies(), each);
       durations.push(ms);
-    } while (durations.length < MAX_RUNS && performance.now() - start < ENOUGH_MS);
+    } while (durations.length < MAX_RUNS && performance.now() - start < enoughMs());
     return { ms: settledMedian(durations), replyDigest };
   }
 
