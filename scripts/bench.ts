@@ -35,7 +35,7 @@ import { SIZE_NAMES } from './bench/sizes.js';
 import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
-import { WEB_SCENARIO } from './bench/web.js';
+import { WEB_SCENARIOS } from './bench/web.js';
 import { ZONE_SCENARIO } from './bench/zones.js';
 import { buildCommit } from './lib/build-commit.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
@@ -46,7 +46,7 @@ import { FAIL_ON_SKIP } from './lib/test-results.js';
 
 /** docs/benchmarks.md describes each of them. */
 const SCENARIOS = [
-  WEB_SCENARIO,
+  ...WEB_SCENARIOS,
   SEQUENTIAL_SCENARIO,
   SCALE_OUT_SCENARIO,
   QUORUM_READ_SCENARIO,

@@ -36,11 +36,6 @@ export const BULLMQ_SCENARIOS: readonly Scenario[] = [
     description: 'empty BullMQ jobs on the leader, added and then processed at concurrency 50',
     // Kvrocks 2.14 cannot run BullMQ: it rejects `XADD ... MAXLEN ~`.
     ...onRespServers(runWorkloads, ['Redis']),
-    summary: (results) =>
-      results.bySystem('Jobs per second', [
-        ['Added', 'hash tag', 'added jobs/s'],
-        ['Processed', 'hash tag', 'processed jobs/s'],
-      ]),
   },
   {
     name: 'bullmq-sharded',

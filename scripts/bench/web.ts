@@ -3,6 +3,7 @@
  * concurrent callers, so that nearly every command arrives in a pipeline, or take a connection from
  * a pool for each request.
  */
+import { FOUR_SHARDS } from '../lib/cluster.js';
 import { cpuTimeMs, timeMs } from '../lib/process.js';
 import type { SummaryRow } from './compare.js';
 import { redisBenchmark } from './redis-benchmark.js';
@@ -87,15 +88,6 @@ async function* measure(
     yield* redisBenchmark(server, quick, PLAIN_WORKLOADS.filter(isSelected));
 }
 
-const onServers = onRespServers(measure);
-
-const withShards = (count: number) => ({
-  name: `rkv, ${count} shards`,
-  async *run(context: BenchContext) {
-    yield* measure(await startRkv(context, ['--shards', String(count)]), context);
-  },
-});
-
 const SUMMARY_ROWS: readonly SummaryRow[] = [
   ...[SHARED, POOL, ...PLAIN_WORKLOADS.map(({ workload }) => workload)].map(
     (workload): SummaryRow => [workload.replace(/^[GS]ET/, '`$&`'), workload, 'ops/s'],
@@ -104,11 +96,25 @@ const SUMMARY_ROWS: readonly SummaryRow[] = [
   ['Scheduled web traffic, 99th percentile in ms', SCHEDULED, 'p99 ms'],
 ];
 
-export const WEB_SCENARIO: Scenario = {
-  name: 'web',
-  description: 'the mixed traffic of a web application, and plain SET and GET',
-  ...onServers,
-  references: [withShards(4), ...onServers.references],
-  summary: (results) => results.bySystem('Load', SUMMARY_ROWS),
-  releaseParts: [{ flags: '--repeats 3' }],
-};
+export const WEB_SCENARIOS: readonly Scenario[] = [
+  {
+    name: 'web',
+    description: 'the mixed traffic of a web application, and plain SET and GET',
+    ...onRespServers(measure),
+    summary: (results) => results.bySystem('Load', SUMMARY_ROWS),
+    releaseParts: [{ flags: '--repeats 3' }],
+  },
+  {
+    name: 'web-sharded',
+    description: 'the same traffic on one shard and on four',
+    ...onRespServers(measure, []),
+    references: [
+      {
+        name: 'rkv, 4 shards',
+        async *run(context) {
+          yield* measure(await startRkv(context, FOUR_SHARDS), context);
+        },
+      },
+    ],
+  },
+];

@@ -6,9 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
 import { TempCluster } from '../lib/cluster.js';
-import { markdownTable } from '../lib/markdown.js';
 import { timeMs, waitFor } from '../lib/process.js';
-import { formatFigure, type Results } from './compare.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 
@@ -26,8 +24,6 @@ const WORKLOADS: Record<string, (a: string, b: string) => CommandArgs[]> = {
   GET: (_, b) => [['GET', b]],
   MGET: (a, b) => [['MGET', a, b]],
 };
-
-const PLACEMENTS = ["on the client's node", 'one on another node of the zone'] as const;
 
 /** Returns keys of two shards that node 1 leads, and one of a shard that node 4 leads. */
 async function findKeys(cluster: TempCluster): Promise<string[]> {
@@ -69,8 +65,8 @@ async function* run({
   scope.defer(() => redis.close());
 
   const cases = Object.entries({
-    [PLACEMENTS[0]]: local,
-    [PLACEMENTS[1]]: remote,
+    'leaders on this node': local,
+    'a leader on another': remote,
   })
     .flatMap(([placement, key]) =>
       Object.entries(WORKLOADS).map(([name, workload]) => ({
@@ -104,22 +100,8 @@ async function* run({
   await delay;
 }
 
-function summary(results: Results): string {
-  const names = Object.keys(WORKLOADS);
-  return markdownTable(
-    ['Leaders', ...names.map((name) => `\`${name}\``)],
-    PLACEMENTS.map((placement) => [
-      placement,
-      ...names.map((name) =>
-        formatFigure(results.median(`${name}, ${placement}`, 'p50 ms', 'rkv')),
-      ),
-    ]),
-  );
-}
-
 export const ZONE_SCENARIO: Scenario = {
   name: 'zones',
   description: `one client in the leaders' zone, with a ${ROUND_TRIP_MS} ms round trip between three zones`,
   run,
-  summary,
 };
