@@ -23,14 +23,16 @@ const FULL_REPLY_BYTES = 2 * 1024 * 1024;
 
 const NO_PAGES: PageProbe = () => null;
 
-const MISSING = {
+/** One literal, since spreading a constant takes about as long as looking up the key. */
+const missingKey = (absence: KeySnapshot['absence']): KeySnapshot => ({
   type: NONE,
   revision: 0 as Revision,
   expiresAt: null,
   size: 0,
   tree: null,
   value: null,
-};
+  absence,
+});
 
 /** Keeps the read of a small element from fetching a large neighbor. */
 export const fitsReadAhead = (ref: PageRef, readAheadBytes: number): boolean =>
@@ -62,7 +64,7 @@ class RemoteReads {
   snapshot(ref: KeyRef, maxValueBytes: number): KeySnapshot {
     const source = this.#source;
     const meta = source.meta(ref);
-    if (meta === null) return { ...MISSING, absence: source.absence(ref) };
+    if (meta === null) return missingKey(source.absence(ref));
     const { type, revision, expiresAt, size, tree } = meta;
     const value = size <= maxValueBytes && this.#freeBytes > 0 ? source.value(ref) : null;
     this.#freeBytes -= value?.length ?? 0;
