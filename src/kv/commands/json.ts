@@ -791,8 +791,11 @@ export const JSON_COMMANDS: readonly CommandSpec[] = [
     differs: 'Reports the length of the JSON text.',
     handler(txn, args) {
       const target = targetOf(txn, args);
-      if (!target.key.exists) return target.path.isLegacy ? 0 : [];
-      return describeMatches(target, ({ bytes }) => bytes.length);
+      const { key, path } = target;
+      if (!key.holds(JSON_DOCUMENT)) return path.isLegacy ? 0 : [];
+      if (!path.isRoot) return describeMatches(target, ({ bytes }) => bytes.length);
+      // The key's record has the size of the whole text, which therefore need not be read.
+      return path.isLegacy ? key.elementBytes : [key.elementBytes];
     },
   },
 ];

@@ -95,6 +95,8 @@ describe('reads', () => {
     ['JSON.RESP k $["f","s","b","a"]', [1.5, 'h\xc3\xa9\n', 'true', ['[', 7, 8, 7]]],
     ['JSON.RESP missing', null],
     ['JSON.DEBUG MEMORY k', MIXED.length],
+    ['JSON.DEBUG MEMORY k $', [MIXED.length]],
+    ['JSON.DEBUG MEMORY text', error('WRONGTYPE')],
     ['JSON.DEBUG MEMORY k $.a', [7]],
     ['JSON.DEBUG MEMORY missing', 0],
     ['JSON.DEBUG MEMORY missing $', []],
