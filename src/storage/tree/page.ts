@@ -4,7 +4,7 @@
  * @see docs/internals/collections.md
  */
 
-import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
+import { ByteReader, ByteWriter, MalformedRecord, sizeOfVarint } from '../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { decodeUint, putUint32 } from '../../common/integers.js';
@@ -299,9 +299,8 @@ export function joinPages(
 /** The array index is the persisted code. */
 const KINDS: readonly Page['kind'][] = ['leaf', 'inner', 'value'];
 
-const out = new ByteWriter();
-
-function writePage(page: Page): void {
+/** Writes `encodedPageBytes` bytes. */
+export function putPage(out: ByteWriter, page: Page): void {
   out.byte(KINDS.indexOf(page.kind));
   out.varint(page.version);
   if (page.kind === 'value') out.bytes(page.value);
@@ -317,14 +316,21 @@ function readPage(reader: ByteReader): Page {
     : { kind, version, cells: reader.text() };
 }
 
+export const encodedPageBytes = (page: Page): number => {
+  const { length } = page.kind === 'value' ? page.value : page.cells;
+  return 1 + sizeOfVarint(page.version) + sizeOfVarint(length) + length;
+};
+
 export function encodePage(page: Page): Buffer {
-  out.reset();
-  writePage(page);
-  return out.finish();
+  const bytes = Buffer.allocUnsafe(encodedPageBytes(page));
+  putPage(new ByteWriter(bytes), page);
+  return bytes;
 }
 
 /** A value page is a view into `bytes`. Throws `MalformedRecord`. */
 export const decodePage = (bytes: Uint8Array): Page => readPage(new ByteReader(bytes));
+
+const out = new ByteWriter();
 
 /** Encodes the value of a key that has a tree: the root, followed by its data type's header. */
 export function encodeTreeValue(root: TreeRoot, header: Uint8Array = EMPTY_BYTES): Buffer {
@@ -334,7 +340,7 @@ export function encodeTreeValue(root: TreeRoot, header: Uint8Array = EMPTY_BYTES
   out.varint(root.version);
   out.varint(root.nextPageId);
   out.varint(root.pageBytes);
-  writePage(root.page);
+  putPage(out, root.page);
   out.bytes(header);
   return out.finish();
 }

@@ -86,6 +86,9 @@ class Subtree {
   /** Undefined until it has been visited. */
   #page: Page | null | undefined;
   #children: Subtree[] | undefined;
+  /** The first child that the last edit reached, and its rank. An edit further on continues from there. */
+  #hintIndex = 0;
+  #hintRank = 0;
   /** The estimated size of a leaf after the edits. */
   #leafBytes: number | undefined;
 
@@ -105,7 +108,7 @@ class Subtree {
     this.count += Number(addedBytes !== null) - deleteCount;
     if (page?.kind === 'inner') {
       this.#children ??= childrenOf(page.cells);
-      Subtree.#editChildren(this.#children, index, deleteCount, addedBytes, walk);
+      this.#editChildren(this.#children, index, deleteCount, addedBytes, walk);
     } else if (page?.kind === 'leaf')
       this.#leafBytes = (this.#leafBytes ?? page.cells.length) * keptShare + (addedBytes ?? 0);
     return (
@@ -113,7 +116,7 @@ class Subtree {
     );
   }
 
-  static #editChildren(
+  #editChildren(
     children: readonly Subtree[],
     start: number,
     deleteCount: number,
@@ -121,22 +124,42 @@ class Subtree {
     walk: Walk,
   ): void {
     const end = start + deleteCount;
+    const usesHint = start > this.#hintRank;
     let isFirst = true;
-    let rank = 0;
-    for (let i = 0; i < children.length && rank <= end; i++) {
+    let rank = usesHint ? this.#hintRank : 0;
+    for (let i = usesHint ? this.#hintIndex : 0; i < children.length && rank <= end; i++) {
       const child = children[i] as Subtree;
-      const [from, to] = [Math.max(start - rank, 0), Math.min(end - rank, child.count)];
+      const from = Math.max(start - rank, 0);
+      const to = Math.min(end - rank, child.count);
       rank += child.count;
       // An insertion between two children visits both, since the element's name decides between them.
       if (deleteCount > 0 ? from >= to : from > to) continue;
+      if (isFirst) {
+        this.#hintIndex = i;
+        this.#hintRank = rank - child.count;
+      }
       const isUnlinkedUnread = !isFirst && deleteCount > 0 && rank < end;
       if (isUnlinkedUnread) child.count = 0;
       else if (child.edit(from, to - from, isFirst ? addedBytes : null, walk)) {
-        const before = children.findLast(({ count }, at) => at < i && count > 0);
-        const after = children.find(({ count }, at) => at > i && count > 0);
-        for (const sibling of [before, after]) if (sibling) sibling.#visit(walk);
+        Subtree.#visitSibling(children, i, -1, walk);
+        Subtree.#visitSibling(children, i, 1, walk);
       }
       isFirst = false;
+    }
+  }
+
+  /** Visits the nearest child in one direction that still has elements. */
+  static #visitSibling(
+    children: readonly Subtree[],
+    index: number,
+    direction: 1 | -1,
+    walk: Walk,
+  ): void {
+    for (let i = index + direction; i >= 0 && i < children.length; i += direction) {
+      const sibling = children[i] as Subtree;
+      if (sibling.count === 0) continue;
+      sibling.#visit(walk);
+      return;
     }
   }
 

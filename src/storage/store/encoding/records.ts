@@ -185,8 +185,16 @@ export function encodeRecord(key: Uint8Array, payload: Uint8Array): Buffer {
 
 /** Like `encodeRecord`, but writes into a buffer that starts with a key of `keyLength` bytes. */
 export function fillRecord(record: Buffer, keyLength: number, payload: Uint8Array): void {
+  record.set(payload, payloadOffset(keyLength));
+  frameRecord(record, keyLength);
+}
+
+/** Where the payload starts in a buffer that holds a key and its record. */
+export const payloadOffset = (keyLength: number): number => keyLength + 1;
+
+/** Like `fillRecord`, for a payload that is already at `payloadOffset`. */
+export function frameRecord(record: Buffer, keyLength: number): void {
   record[keyLength] = RECORD_VERSION;
-  record.set(payload, keyLength + 1);
   const end = record.length - CRC_BYTES;
   putUint32(record, end, crc32(record.subarray(STORAGE_PREFIX_BYTES, end)));
 }

@@ -5,6 +5,7 @@
  * Trees are indexed by their store key, which a split or merge does not change. Every read names the
  * version that it expects, so a page that the store has lost or rolled back is noticed at once.
  */
+import { ByteWriter } from '../../../common/byte-codec.js';
 import { type ByteKey, fromByteKey, putLatin1 } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import type { BatchBuilder, StoreSnapshot } from '../../engine/ordered-store.js';
@@ -13,11 +14,13 @@ import {
   childCells,
   decodePage,
   type Element,
+  encodedPageBytes,
   encodePage,
   type Page,
   type PageRef,
   type PageVersion,
   pageMemory,
+  putPage,
   references,
   type TreePage,
   type TreeRoot,
@@ -28,7 +31,7 @@ import {
 } from '../../tree/page.js';
 import type { TreeChange } from '../../tree/tree.js';
 import { pageKeyPrefix, pageName } from '../encoding/keys.js';
-import { decodeRecord, fillRecord, recordLength } from '../encoding/records.js';
+import { decodeRecord, frameRecord, payloadOffset, recordLength } from '../encoding/records.js';
 import type { ReadRecord } from '../read/point-reader.js';
 import type { Cached, TreeRef } from '../types.js';
 
@@ -376,10 +379,10 @@ export function writePage(batch: BatchBuilder, { slot: { tree, id }, page }: Sea
     batch.del(fromByteKey(key));
     return;
   }
-  const payload = encodePage(page);
-  const record = Buffer.allocUnsafe(key.length + recordLength(payload.length));
+  const record = Buffer.allocUnsafe(key.length + recordLength(encodedPageBytes(page)));
   putLatin1(record, 0, key);
-  fillRecord(record, key.length, payload);
+  putPage(new ByteWriter(record, payloadOffset(key.length)), page);
+  frameRecord(record, key.length);
   batch.put(record.subarray(0, key.length), record.subarray(key.length));
 }
 
