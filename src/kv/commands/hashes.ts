@@ -13,13 +13,7 @@ import { type Element, HASH, type Txn } from '../handler/txn.js';
 import { arg, atLeastArg, int64Arg, optionToken, randomCountArgs } from '../spec/args.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from '../spec/spec.js';
 import { decodeMember, packNamedMember } from '../types/element-names.js';
-import {
-  decodeField,
-  type Field,
-  type FieldParts,
-  Hash,
-  toNamedField,
-} from '../types/hash.js';
+import { decodeField, type Field, type FieldParts, Hash, toNamedField } from '../types/hash.js';
 import { randomMembers } from '../types/sample.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';
 import {
