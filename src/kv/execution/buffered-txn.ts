@@ -314,9 +314,7 @@ export class BufferedTxn implements Txn, KeyOwner {
       const steps = estimateSteps(range, key);
       if (this.#mayPackReply && range.orderBy === undefined)
         this.source.deferIfLong?.((key as BufferedKey).ref, range, steps);
-      // A range that exceeds the budget ends the run before it is copied.
-      this.charge(steps);
-      this.steps -= Math.ceil(steps);
+      this.expect(steps);
     }
     return this.replyWithParts(rangeParts(this, key, range));
   }
