@@ -125,6 +125,7 @@ async function writeAll({ redis, client }: Session, p: string): Promise<void> {
     `XREADGROUP GROUP workers alice COUNT 3 STREAMS ${p}:stream >`,
     `XACK ${p}:stream workers 2-0`,
     `XDEL ${p}:stream 9-0`,
+    `XNACK ${p}:stream workers FAIL IDS 1 3-0`,
     `ACL SETUSER ${p} on >${p}-password ~${p}:* %R~shared:* &news +@read -hgetall (~own:* +set)`,
     `SADD ${p}:long-members ${LONG_MEMBER}-1 ${LONG_MEMBER}-2`,
     `ZADD ${p}:long-scored 1 ${LONG_MEMBER}-1 1 ${LONG_MEMBER}-2`,
@@ -197,13 +198,15 @@ async function writeDocuments(redis: Redis, first: number): Promise<void> {
 async function createIndexes(redis: Redis): Promise<void> {
   await runAll(
     redis,
-    'FT.CREATE items PREFIX 1 item: SCHEMA title TEXT color TAG price NUMERIC SORTABLE place GEO',
+    `FT.CREATE items PREFIX 1 item: FILTER '@price != 9' SCHEMA title TEXT color TAG price NUMERIC SORTABLE`,
     'FT.CREATE points ON JSON PREFIX 1 point: SCHEMA $.n AS n NUMERIC $.tags[*] AS tags TAG ' +
       '$.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2',
   );
+  await query(redis, 'FT.ALTER items SCHEMA ADD place GEO');
+  await query(redis, 'FT.ALIASADD goods items');
   const all = `NOCONTENT LIMIT 0 ${PHASES.length * DOCUMENTS} DIALECT 2`;
   queries.push(
-    `FT.SEARCH items * SORTBY price ${all}`,
+    `FT.SEARCH goods * SORTBY price ${all}`,
     `FT.SEARCH items '"running shoes"' SORTBY price ${all}`,
     `FT.SEARCH items '@color:{blue} @price:[45 55]' SORTBY price ${all}`,
     `FT.SEARCH items '@place:[2 0 250 km]' SORTBY price ${all}`,

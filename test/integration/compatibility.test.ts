@@ -38,7 +38,7 @@ const CANDIDATE_VERSIONS: Record<string, number> = {
 const VERSION_14_BUILD = '21acf89e';
 const DATA_FORMAT = 10;
 /** The release whose fixture is changed to look like a format that this build does not know. */
-const NEWEST_FIXTURE = '1.0.0';
+const NEWEST_FIXTURE = '1.1.0';
 
 const sandbox = useSandbox('each');
 
