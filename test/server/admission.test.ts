@@ -187,13 +187,12 @@ describe('behind the write fence', () => {
     },
   );
 
-  it('notices a storm in which all new writes wait for abandoned ones', () => {
-    const model = Object.assign(new FencedModel(), { keyCount: 8, roundTripMs: 1200 });
-    model.run(1, capacity);
-    // Each key now has abandoned writes, which run one after the other.
-    model.roundTripMs = 400;
-    model.run(4, capacity);
-    expect(model.run(2, capacity).answered).toBeGreaterThan(0.7 * capacity);
+  it('starts shedding when clients give up at the fence, and the other writes are slow too', () => {
+    const model = Object.assign(new FencedModel(), { keyCount: 1000, roundTripMs: 300 });
+    model.write(LOCKED, TICK_MS);
+    model.run(1, 100);
+    for (let i = 0; i < 100; i++) model.write(LOCKED, 500);
+    expect(model.run(1, 100).refused).toBe(100);
   });
 
   it('refuses a waiting write while shedding, and never routes it', () => {
