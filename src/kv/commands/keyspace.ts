@@ -264,7 +264,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     summary: 'Iterates over the keys of a database.',
     differs:
       'Cursors stay valid across nodes, splits and leader changes, in any call order. A page ' +
-      'examines 128 keys by default, and outside MULTI and scripts also with COUNT 10.',
+      'examines 128 keys by default.',
     accesses: scanAccesses,
     handler(txn, args) {
       const from = parseCursor(arg(args, 0));

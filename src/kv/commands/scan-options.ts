@@ -23,7 +23,7 @@ import { valueType } from '../types/registry.js';
 /**
  * Redis defaults to 10. Here each page costs a quorum round trip: scanning 100,000 keys took 7 s with 10 per page.
  */
-export const DEFAULT_COUNT = 128;
+const DEFAULT_COUNT = 128;
 /** Redis returns a collection with one of these encodings in one page, whatever COUNT says. */
 const COMPACT_ENCODINGS: ReadonlySet<string> = new Set(['intset', 'listpack', 'listpackex']);
 const MAX_PAGE_MEMBERS = 10_000;

@@ -11,7 +11,7 @@ import type { Command } from '../../api/request.js';
 import { must } from '../../common/assert.js';
 import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { formatInteger } from '../../common/decimal.js';
-import { DEFAULT_COUNT, parseCursor, parseScanOptions } from '../../kv/commands/scan-options.js';
+import { parseCursor, parseScanOptions } from '../../kv/commands/scan-options.js';
 import { findSpec } from '../../kv/commands/table.js';
 import {
   decodeCursor,
@@ -57,11 +57,6 @@ function hasCursorCollision(position: ScanPosition): boolean {
 }
 
 const PAGE_SIZE = 1000;
-/**
- * Redis's default COUNT. redis-cli sends it explicitly for `--scan` and `--bigkeys`, and would make a quorum
- * read for every ten keys. COUNT is only a hint, so SCAN treats this one as a request for the default.
- */
-const REDIS_DEFAULT_COUNT = 10;
 
 const tooManyKeys = (limitBytes: number): string =>
   `ERR the matching keys exceed the limit of ${limitBytes} bytes; use SCAN`;
@@ -218,7 +213,7 @@ async function scanKeys(call: LocalCall, spool: ReplySpool): Promise<void> {
   const checksRewind = hash !== 0;
   const canEndAt = async (end: ScanPosition): Promise<boolean> =>
     !hasCursorCollision(end) && !(checksRewind && (await cursorWouldRewind(scan, end)));
-  let remaining = count === REDIS_DEFAULT_COUNT ? DEFAULT_COUNT : count;
+  let remaining = count;
   while (position !== null && (remaining > 0 || !(await canEndAt(position)))) {
     const limit = Math.max(1, Math.min(remaining, PAGE_SIZE));
     const page: KeyPage = await readPage(scan, { position, hash }, limit);

@@ -95,14 +95,6 @@ describe('SCAN', () => {
     expect(found.sort()).toEqual(keys.sort());
   });
 
-  it("follows COUNT, but replaces Redis's default with its own", async () => {
-    const { plain } = await open(Array.from({ length: 200 }, (_, i) => `s:${i}`));
-    for (const [count, keys] of Object.entries({ 9: 9, 10: 128, 11: 11 })) {
-      const [, page] = (await plain.call('SCAN', '0', 'COUNT', count)) as [string, string[]];
-      expect(page).toHaveLength(keys);
-    }
-  });
-
   // These keys share a bucket and a hash, and therefore a cursor.
   const FIRST = '{one}15672766';
   const SECOND = '{one}215005';
