@@ -427,8 +427,6 @@ export function accessOf(work: ShardWork): Access {
   return work.isWrite ? 'write' : 'read';
 }
 
-export const isWriteWork = (work: ShardWork): boolean => accessOf(work) !== 'read';
-
 /** The buckets of work that addresses a range of them instead of keys. */
 export const bucketRange = (work: ShardWork): BucketRange | undefined =>
   'buckets' in work ? work.buckets : undefined;
