@@ -340,9 +340,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       await page.keyboard.press('Enter');
     }
 
-    it('explains how to create an index, and then shows its size and schema', {
-      tags: ['nightly'],
-    }, async () => {
+    it('explains how to create an index, and then shows its size and schema', async () => {
       await page.getByRole('link', { name: 'Indexes' }).click();
       await page.getByText('No indexes yet').waitFor();
       const example = await page.locator('code.example').textContent();
