@@ -463,7 +463,7 @@ describe('a read of several buckets', () => {
   });
 
   it.each([
-    { others: 'no', keys: 0, database: 0, maxReads: 12, maxRecords: 500 },
+    { others: 'no', keys: 0, database: 0, maxReads: 30, maxRecords: 700 },
     { others: 'many', keys: 12_000, database: 0, maxReads: 320, maxRecords: 1600 },
     { others: "another database's", keys: 12_000, database: 1, maxReads: 320, maxRecords: 2000 },
   ])('balances seeks and wasted records among $others other keys', async (expected) => {

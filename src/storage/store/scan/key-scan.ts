@@ -95,7 +95,7 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   const { store } = shard.context;
   const merge = (snapshot: StoreSnapshot | null) => {
     const builder = new ScanPageBuilder(shard, range, overlay, cursors, snapshot);
-    const iterators = Array.from({ length: Math.min(builder.runs.length, MAX_ITERATORS) }, () =>
+    const iterators = builder.shares.map(() =>
       iterateShard(descriptor, snapshot ?? store, options),
     );
     return builder
@@ -222,8 +222,8 @@ function comparatorFor({ reverse, byBucket }: ScanRange): Comparator {
 }
 
 class ScanPageBuilder {
-  /** The cursors, grouped by the read that fetches their first keys. */
-  readonly runs: readonly BucketRun<BucketCursor>[];
+  /** The cursors of each iterator, grouped by the read that fetches their first keys. */
+  readonly shares: BucketRun<BucketCursor>[][] = [];
   readonly #shard: ShardAccess;
   readonly #range: ScanRange;
   readonly #compare: Comparator;
@@ -260,7 +260,11 @@ class ScanPageBuilder {
       wantedRecords: (cursor: BucketCursor) => this.#refillKeys(cursor),
     };
     // A reverse iterator would leave each bucket toward the previous one.
-    this.runs = toRuns(cursors, estimates, range.reverse ? -1 : MAX_REFILL_KEYS);
+    const maxRunRecords = range.reverse ? -1 : MAX_REFILL_KEYS;
+    // No run spans two shares. If its estimate is wrong, its buckets need their seeks after all.
+    const share = Math.ceil(cursors.length / MAX_ITERATORS);
+    for (let i = 0; i < cursors.length; i += share)
+      this.shares.push(toRuns(cursors.slice(i, i + share), estimates, maxRunRecords));
   }
 
   async read(iterators: readonly StoreIterator[]): Promise<ScanPage & { items: Item[] }> {
@@ -292,11 +296,9 @@ class ScanPageBuilder {
 
   /** Reads the first keys of every bucket, without which the merge cannot emit anything. */
   async #prime(iterators: readonly StoreIterator[]): Promise<void> {
-    const share = Math.ceil(this.runs.length / iterators.length);
     const reads = iterators.map(async (iterator, i) => {
       const shared = { iterator, lastReader: null };
-      for (const run of this.runs.slice(i * share, (i + 1) * share))
-        await this.#primeRun(run, shared);
+      for (const run of this.shares[i] ?? []) await this.#primeRun(run, shared);
     });
     // Even after a failure, all reads must end before their iterators are closed.
     await Promise.allSettled(reads);
