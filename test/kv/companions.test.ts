@@ -102,7 +102,7 @@ describe('running companions', () => {
   });
 
   it('leaves out a companion that takes too many steps, with all its writes', () => {
-    const lines = ['copy a tmp', 'zcard tmp', 'zunionstore a 2 a tmp', 'del tmp'];
+    const lines = ['copy a tmp', 'zcard tmp', 'zunionstore a 4 a tmp a tmp', 'del tmp'];
     expect(run(lines, 5000)).toMatchObject({ replies: [1, 200], writes: [['tree tmp']] });
   });
 
