@@ -4,7 +4,7 @@
  * @see docs/internals/collections.md#range-reads
  */
 import { ByteWriter } from '../common/byte-codec.js';
-import { getLatin1, putLatin1 } from '../common/bytes.js';
+import { getLatin1, putBytes, putLatin1 } from '../common/bytes.js';
 import { formatDouble } from '../common/double.js';
 import type { Steps } from '../common/steps.js';
 import {
@@ -23,8 +23,6 @@ const ZERO = 0x30;
 const BULK = '$'.charCodeAt(0);
 const ARRAY = '*'.charCodeAt(0);
 const DOUBLE = ','.charCodeAt(0);
-/** Up to this size, a loop copies faster than a call into the runtime. */
-const SHORT_COPY_BYTES = 64;
 /** `*2`, CR and LF. */
 const PAIR_HEADER_BYTES = 4;
 /** A safe integer splits at this many digits into two parts that each have 31 bits at most. */
@@ -41,12 +39,6 @@ function countDigits(value: number): number {
 function putDigits(to: Uint8Array, at: number, digits: number, value: number): void {
   for (let i = digits - 1, rest = value | 0; i >= 0; i--, rest = (rest / 10) | 0)
     to[at + i] = ZERO + (rest % 10);
-}
-
-function copy(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): number {
-  if (end - start > SHORT_COPY_BYTES) to.set(from.subarray(start, end), at);
-  else for (let i = start, j = at; i < end; i++, j++) to[j] = from[i] as number;
-  return at + end - start;
 }
 
 /** Encodes items in RESP2. All packers share one buffer, so `take` must follow without a pause. */
@@ -71,7 +63,7 @@ export class ReplyPacker {
   /** Adds the bytes `start <= offset < end` as a bulk string. */
   bulk(source: Uint8Array, start = 0, end = source.length): void {
     const at = this.#beginBulk(end - start);
-    copy(source, start, end, ReplyPacker.#out.buffer, at);
+    putBytes(ReplyPacker.#out.buffer, at, source, start, end);
   }
 
   /** Adds Latin-1 text as a bulk string. */
@@ -105,10 +97,7 @@ export class ReplyPacker {
   nest({ itemCount, valueCount, chunks }: PackedReply): void {
     this.#header(ARRAY, itemCount, 0);
     this.#valueCount += valueCount;
-    for (const chunk of chunks) {
-      const at = ReplyPacker.#out.advance(chunk.length);
-      ReplyPacker.#out.buffer.set(chunk, at);
-    }
+    for (const chunk of chunks) ReplyPacker.#out.raw(chunk);
   }
 
   take(shape: PackedShape): PackedReply {
@@ -243,9 +232,9 @@ export function chunkInProtocol(
     putLatin1(out, at, '*2\r\n');
     const memberStart = reader.offset;
     reader.skipBulk();
-    at = copy(chunk, memberStart, reader.offset, out, at + PAIR_HEADER_BYTES);
+    at = putBytes(out, at + PAIR_HEADER_BYTES, chunk, memberStart, reader.offset);
     out[at] = DOUBLE;
-    at = copy(chunk, reader.skipBulk(), reader.offset, out, at + 1);
+    at = putBytes(out, at + 1, chunk, reader.skipBulk(), reader.offset);
   }
   return out.subarray(0, at);
 }

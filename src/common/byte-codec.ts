@@ -4,7 +4,7 @@
  */
 
 import { assert } from './assert.js';
-import { asBuffer, copyRange, getLatin1, putLatin1 } from './bytes.js';
+import { asBuffer, copyRange, getLatin1, putBytes, putLatin1 } from './bytes.js';
 import { RkvError } from './errors.js';
 
 const INITIAL_BYTES = 64 * 1024;
@@ -14,8 +14,6 @@ const MAX_RETAINED_BYTES = 1024 * 1024;
 const TRAILER_BYTES = 1024;
 /** 2^53 needs eight bytes, but protobuf allows a varint to be padded to ten. */
 const MAX_VARINT_BYTES = 10;
-/** For copies up to this size, a loop is faster than a native call. */
-const SHORT_COPY_BYTES = 32;
 
 /** A record is truncated or has an invalid field. It passed a CRC check, so the code is `CORRUPT`. */
 export class MalformedRecord extends RkvError {
@@ -134,12 +132,8 @@ export class ByteWriter {
 
   /** Writes the bytes `start <= offset < end` without a length prefix. */
   raw(value: Uint8Array, start = 0, end = value.length): void {
-    const length = end - start;
-    const at = this.advance(length);
-    const buffer = this.buffer;
-    if (length > SHORT_COPY_BYTES)
-      buffer.set(length === value.length ? value : value.subarray(start, end), at);
-    else for (let i = 0; i < length; i++) buffer[at + i] = value[start + i] as number;
+    const at = this.advance(end - start);
+    putBytes(this.buffer, at, value, start, end);
   }
 
   /** Writes the contents of another writer as a length-prefixed byte string. */

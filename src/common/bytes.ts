@@ -28,6 +28,22 @@ export function putLatin1(to: Buffer, offset: number, text: ByteKey): void {
   else for (let i = 0; i < text.length; i++) to[offset + i] = text.charCodeAt(i);
 }
 
+/** Writes the range `start <= index < end` of `from` into a buffer that has room. Returns the offset after it. */
+export function putBytes(
+  to: Uint8Array,
+  at: number,
+  from: Uint8Array,
+  start: number,
+  end: number,
+): number {
+  const length = end - start;
+  if (length > SHORT_STRING && length === from.length) to.set(from, at);
+  // A part needs a view, whose allocation pays off later.
+  else if (length > 2 * SHORT_STRING) to.set(from.subarray(start, end), at);
+  else for (let i = 0; i < length; i++) to[at + i] = from[start + i] as number;
+  return at + length;
+}
+
 /** Copies a range, which must lie within `source`. */
 export function copyRange(source: Buffer, start: number, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length);

@@ -22,19 +22,19 @@ export const streamId = (ms: bigint, sequence: bigint): StreamId => (ms << 64n) 
 export const idTime = (id: StreamId): bigint => id >> 64n;
 export const idSequence = (id: StreamId): bigint => id & MAX_SEQUENCE;
 
-/** Avoids a bigint for a number that a double holds exactly. */
-function readUint64(bytes: Buffer, offset: number): number | bigint {
-  const value = bytes.readUInt32BE(offset) * 2 ** 32 + bytes.readUInt32BE(offset + 4);
+/** Reads one half of an encoded ID. A number is formatted several times faster than a bigint. */
+function readHalf(bytes: Buffer, offset: number): number | bigint {
+  const value = getUint64(bytes, offset);
   return Number.isSafeInteger(value) ? value : bytes.readBigUInt64BE(offset);
 }
 
 /** Like `formatId`, for an encoded ID. */
 export const idText = (bytes: Buffer, offset: number): string =>
-  `${readUint64(bytes, offset)}-${readUint64(bytes, offset + 8)}`;
+  `${readHalf(bytes, offset)}-${readHalf(bytes, offset + 8)}`;
 
 /** A `DataView` converts a bigint in one step, where the methods of `Buffer` allocate several. */
 const scratch = new DataView(new ArrayBuffer(ID_BYTES));
-const scratchBytes = new Uint8Array(scratch.buffer);
+const scratchBytes = Buffer.from(scratch.buffer);
 
 function toScratch(id: StreamId): void {
   assert(id >= 0n && id <= MAX_ID, 'a stream ID must have 128 bits');
@@ -44,15 +44,9 @@ function toScratch(id: StreamId): void {
 
 const fromScratch = (): StreamId => streamId(scratch.getBigUint64(0), scratch.getBigUint64(8));
 
-/** Reads one half of the ID in `scratch`. A number is formatted several times faster than a bigint. */
-function halfInScratch(offset: number): number | bigint {
-  const half = getUint64(scratchBytes, offset);
-  return Number.isSafeInteger(half) ? half : scratch.getBigUint64(offset);
-}
-
 export function formatId(id: StreamId): Buffer {
   toScratch(id);
-  return bulk(`${halfInScratch(0)}-${halfInScratch(8)}`);
+  return bulk(idText(scratchBytes, 0));
 }
 
 export function readId(bytes: Buffer, offset = 0): StreamId {
