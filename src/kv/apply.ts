@@ -5,6 +5,7 @@ import { assert, must } from '../common/assert.js';
 import { applyPatches } from '../common/bytes.js';
 import type { Revision } from '../shard/ids.js';
 import type { KeyMeta, KeyRef, ShardState } from '../storage/store/types.js';
+import { countCells } from '../storage/tree/cells.js';
 import { joinSegments, readSegments } from '../storage/tree/chunks.js';
 import { Tree } from '../storage/tree/tree.js';
 import type { ChangeRevisions } from './change-revisions.js';
@@ -22,7 +23,7 @@ const NOTHING: readonly never[] = [];
 
 /**
  * Returns an upper estimate of the expiry work that clients have caused. It counts every write to a
- * key that has a TTL, and every edit of a collection in which any element has one.
+ * key that has a TTL, and every edited or appended element of a collection in which any element has one.
  */
 export function countExpiringWrites(batches: readonly WriteBatch[]): number {
   let count = 0;
@@ -31,7 +32,8 @@ export function countExpiringWrites(batches: readonly WriteBatch[]): number {
     if (isPurge) continue;
     for (const { expiresAt, tree } of writes) {
       if (expiresAt !== null) count++;
-      if (tree !== null && tree.nextElementExpiry !== null) count += tree.edits.length;
+      if (tree === null || tree.nextElementExpiry === null) continue;
+      for (const { cells } of tree.edits) count += cells === undefined ? 1 : countCells(cells);
     }
   }
   return count;
