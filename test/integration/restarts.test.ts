@@ -164,11 +164,14 @@ describe('three nodes', () => {
     const writers = startWriters(client, 8, { prefix: 'ended' });
     await waitFor('some writes', () => writers.acknowledged.size > 100);
     const leader = leaderOf(await client.admin.status());
+    const lastExit = async () =>
+      (await sandbox.cluster(cluster.name)).nodes.find(({ id }) => id === leader)?.lastExit;
+    const earlier = await lastExit();
     const began = performance.now();
     kill(pidOf(leader), 'SIGTERM');
     const ended = await waitFor('its end', async () => {
-      const { nodes } = await sandbox.cluster(cluster.name);
-      return nodes.find(({ id }) => id === leader)?.lastExit ?? false;
+      const exit = await lastExit();
+      return exit && exit.at !== earlier?.at ? exit : false;
     });
     expect(performance.now() - began).toBeLessThan(10_000);
     expect(ended.code).toBe(0);
