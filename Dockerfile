@@ -1,7 +1,6 @@
 # docker build -t rkv .
-# Any Debian-based image with Node.js 20.19 or later, its headers and npm will do.
-# CI tests the version below.
-ARG BASE_IMAGE=docker.io/library/node:24-bookworm-slim
+# Any Debian-based image with Node.js 26.15 or later, its headers and npm will do.
+ARG BASE_IMAGE=docker.io/library/node:26-bookworm-slim
 FROM $BASE_IMAGE AS build
 RUN apt-get update && apt-get install -y --no-install-recommends g++ patch
 WORKDIR /src

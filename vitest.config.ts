@@ -10,7 +10,6 @@
  * real nodes run dist/, so build first.
  */
 import { existsSync } from 'node:fs';
-import module from 'node:module';
 import { defineConfig } from 'vitest/config';
 
 const SMOKE = ['test/integration/smoke.test.ts', 'test/sim/smoke.test.ts'];
@@ -75,11 +74,9 @@ const SIMULATION_V8_FLAGS = [
 
 /**
  * Vite's module runner calls a getter for each use of an import, which costs a simulation a sixth of
- * its time. Node.js 22.18 and later can load TypeScript without it.
+ * its time. Node.js can load TypeScript without it.
  */
 function withNativeImports(execArgv: string[]) {
-  if (!('registerHooks' in module && Reflect.get(process.features, 'typescript')))
-    return { execArgv };
   const resolver = new URL('test/support/resolve-typescript.mjs', import.meta.url).href;
   return {
     execArgv: [...execArgv, '--import', resolver],

@@ -1,6 +1,6 @@
 // @ts-check
-// Loads a CommonJS bundle through V8's code cache. `module.enableCompileCache` needs Node 22.1, and
-// omits the functions that are compiled on first use, which are most of them.
+// Loads a CommonJS bundle through V8's code cache. `module.enableCompileCache` omits the functions
+// that are compiled on first use, which are most of them.
 const fs = require('node:fs');
 const { createRequire } = require('node:module');
 const { dirname } = require('node:path');

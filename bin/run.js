@@ -4,7 +4,7 @@
 //
 // `serve` re-executes itself if UV_THREADPOOL_SIZE is unset, because libuv reads it before any
 // module runs. It then also sets two limits that the memory budget relies on. With one glibc arena
-// per thread, memory freed by one thread cannot be reused by another. And in Node 24, a V8
+// per thread, memory freed by one thread cannot be reused by another. And by default, a V8
 // semi-space may grow to four times `SEMI_SPACE_MIB`.
 //
 // grpc-js logging is disabled because it duplicates errors that rkv already reports.
@@ -13,6 +13,12 @@ import { createRequire } from 'node:module';
 // Importing a built-in module would evaluate all of its lazy exports.
 const require = createRequire(import.meta.url);
 const { constants, homedir, userInfo } = require('node:os');
+
+// npm only warns about `engines`, and an older Node.js would fail at its first missing feature.
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  console.error(`rkv: Node.js ${process.versions.node} is too old. Install 26.15 or later.`);
+  process.exit(1);
+}
 
 // Linux drops a signal that PID 1, as in a container, has no handler for. So imitate the default
 // action whenever the command has no handler of its own, such as while its modules are loading.

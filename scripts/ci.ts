@@ -1,45 +1,36 @@
 /**
  * Runs every static check and both test tiers, continuing after failures, and prints the totals.
- * Called by .ci/run with a directory for the test reports, one that has the image's `node`, and one
- * that has the newest supported `node`.
+ * Called by .ci/run with a directory for the test reports.
  */
 import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
-import { delimiter, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { execa } from 'execa';
 import type { JsonTestResults } from 'vitest/node';
 import { exitWithUsage } from './lib/options.js';
 
 const REPORTERS = ['default', 'json', './test/support/failure-reporter.ts'];
-const SMOKE_TEST = 'integration/smoke.test.ts';
 const SLOWEST_FILES = 20;
 const reportDir = process.argv[2] ?? exitWithUsage('.ci/run', 'The report directory is missing.');
-const ltsDir = process.argv[3] ?? exitWithUsage('.ci/run', 'The Node.js directory is missing.');
-const newestDir = process.argv[4] ?? exitWithUsage('.ci/run', 'The newest Node.js is missing.');
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const failedScripts: string[] = [];
 const fileTimes: { readonly path: string; readonly seconds: number }[] = [];
 
-/** An environment whose `node` is the one in `dir`. */
-const withNode = (dir: string): NodeJS.ProcessEnv => ({
-  PATH: `${dir}${delimiter}${process.env.PATH}`,
-});
-
 async function npmRun(env: NodeJS.ProcessEnv, script: string, ...args: string[]): Promise<boolean> {
-  const run = execa({ env, reject: false });
-  const label = `${script} (Node.js ${(await run`node --version`).stdout})`;
-  console.log(`Running ${label}`);
-  const { failed } = await run({ stdio: 'inherit' })`npm run ${script} -- ${args}`;
-  if (failed) failedScripts.push(label);
+  console.log(`Running ${script}`);
+  const { failed } = await execa({
+    env,
+    reject: false,
+    stdio: 'inherit',
+  })`npm run ${script} -- ${args}`;
+  if (failed) failedScripts.push(script);
   return !failed;
 }
 
-/** @param filters - Run only the files whose path contains one of these. */
-async function runTier(env: NodeJS.ProcessEnv, tier: string, ...filters: string[]): Promise<void> {
+async function runTier(env: NodeJS.ProcessEnv, tier: string): Promise<void> {
   const path = join(mkdtempSync(join(reportDir, 'report-')), 'results.json');
   const ok = await npmRun(
     env,
     tier,
-    ...filters,
     ...REPORTERS.map((name) => `--reporter=${name}`),
     `--outputFile.json=${path}`,
   );
@@ -58,14 +49,11 @@ async function runTier(env: NodeJS.ProcessEnv, tier: string, ...filters: string[
     fileTimes.push({ path: relative('.', name), seconds: (endTime - startTime) / 1000 });
 }
 
-const checks = npmRun({}, 'check');
-// The smoke test leaves much CPU to the checks.
-await runTier({}, 'test', SMOKE_TEST);
-totals[(await checks) ? 'passed' : 'failed'] += 1;
-await runTier(withNode(newestDir), 'test');
+totals[(await npmRun({}, 'check')) ? 'passed' : 'failed'] += 1;
+await runTier({}, 'test');
 // This tier starts thousands of processes, which all compile the same modules.
 const NODE_COMPILE_CACHE = join(reportDir, 'compile-cache');
-await runTier({ ...withNode(ltsDir), NODE_COMPILE_CACHE }, 'test:integration');
+await runTier({ NODE_COMPILE_CACHE }, 'test:integration');
 
 console.log('Slowest files:');
 fileTimes.sort((a, b) => b.seconds - a.seconds);

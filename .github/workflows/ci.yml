@@ -22,7 +22,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '20.19' # The oldest supported version. The script adds the image's.
+          node-version: '26'
       - uses: mamba-org/setup-micromamba@v2 # For test tools from conda-forge.
       # Root is needed to install packages and to mount the file systems of the full-disk tests.
       - run: sudo env "PATH=$PATH" .ci/run
@@ -33,23 +33,3 @@ jobs:
 
   platforms:
     uses: ./.github/workflows/platforms.yml
-
-  versions:
-    runs-on: ubuntu-latest
-    timeout-minutes: 15
-    strategy:
-      fail-fast: false
-      matrix:
-        node: ['20.19', '22', '24', '26']
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: ${{ matrix.node }}
-      - run: npm ci && npm test
-      - uses: ./.github/actions/upload-results
-        if: failure() || cancelled()
-        with:
-          name: node-${{ matrix.node }}

@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '20.19'
+          node-version: '26'
       - uses: mamba-org/setup-micromamba@v2
       - name: Install the programs of the deployment and client tests
         if: matrix.script == 'test:long'
@@ -72,7 +72,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '20.19'
+          node-version: '26'
       - run: npm ci && scripts/platforms/sanitize.sh
 
   simulator:
@@ -94,7 +94,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '24'
+          node-version: '26'
       - run: npm ci
       - run: npm run sim -- ${{ matrix.options }} --from "$((GITHUB_RUN_NUMBER * 2000))"
       - uses: ./.github/actions/upload-results

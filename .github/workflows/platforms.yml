@@ -24,9 +24,9 @@ jobs:
         # A binary may not load on a C library older than the one it was built with.
         include:
           - libc: glibc
-            image: node:20-bullseye # glibc 2.31
+            image: buildpack-deps:bullseye # glibc 2.31. It gets the runner's Node.js.
           - libc: musl
-            image: node:20-alpine3.20 # musl 1.2.5, the first with preadv2
+            image: node:26-alpine # preadv2 needs musl 1.2.5
     steps:
       - uses: actions/checkout@v4
         with:
@@ -36,6 +36,12 @@ jobs:
       - run: >-
           docker run --detach --init --name test --env CI --volume /tmp
           --volume "$PWD:/src" --workdir /src ${{ matrix.image }} sleep 3600
+      - if: matrix.libc == 'glibc'
+        uses: actions/setup-node@v4
+        with:
+          node-version: '26'
+      - if: matrix.libc == 'glibc'
+        run: docker cp "$(dirname "$(command -v node)")/../." test:/usr/local
       - if: matrix.libc == 'musl'
         run: docker exec test apk add g++ patch util-linux-misc
       - run: docker exec test npm ci
@@ -66,7 +72,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '24'
+          node-version: '26'
       # With these limits, a step that hangs fails before the whole job is canceled.
       - run: npm ci
         timeout-minutes: 10

@@ -27,7 +27,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '20.19'
+          node-version: '26'
       - run: npm ci
       - run: ${{ matrix.command }}
       - uses: ./.github/actions/upload-results
@@ -48,7 +48,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '20.19'
+          node-version: '26'
       - uses: mamba-org/setup-micromamba@v2
       - run: >-
           sudo env "PATH=$PATH" .ci/run npx vitest run --project integration --project load

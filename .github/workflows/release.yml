@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '20.19'
+          node-version: '26'
       - name: Check that the tag names the package's version
         if: github.ref_type == 'tag'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
@@ -60,14 +60,13 @@ jobs:
     strategy:
       matrix:
         os: [ubuntu-latest, ubuntu-24.04-arm]
-        node: ['20.19', '22', '24', '26']
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: ${{ matrix.node }}
+          node-version: '26'
       - uses: actions/download-artifact@v4
         with:
           name: package
@@ -75,7 +74,7 @@ jobs:
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:
-          name: tarball-${{ matrix.os }}-${{ matrix.node }}
+          name: tarball-${{ matrix.os }}
 
   image:
     runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
@@ -92,7 +91,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '24'
+          node-version: '26'
       - run: docker build --tag "rkv:$ARCH" .
       - name: Write and read a key
         run: |
@@ -124,7 +123,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '24'
+          node-version: '26'
       - uses: actions/download-artifact@v4
         with:
           name: package

@@ -140,10 +140,11 @@ export async function startQueue(
 ): Promise<() => Promise<number>> {
   const ports = await sentinelPorts(cluster);
   const cwd = await installSubproject('test/applications');
-  const queue = scope.adopt(execa({ cwd })`${process.execPath} bullmq-soak.js ${ports}`);
+  const queue = execa({ cwd })`${process.execPath} bullmq-soak.js ${ports}`;
+  const child = scope.adopt(queue.nodeChildProcess);
   return async () => {
     queue.stdin!.end();
-    await waitFor('all jobs to be processed', () => queue.exitCode !== null, {
+    await waitFor('all jobs to be processed', () => child.exitCode !== null, {
       timeoutMs: DRAIN_TIMEOUT_MS,
     });
     return Number((await queue).stdout);

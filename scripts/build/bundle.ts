@@ -41,7 +41,7 @@ const ESM_OPTIONS = {
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   sourcemap: true,
   sourcesContent: false,
   metafile: true,
@@ -55,7 +55,7 @@ const COMMONJS_OPTIONS = {
   bundle: true,
   format: 'cjs',
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   // Neither Jest's loader nor a script that is restored from the code cache can call import().
   supported: { 'dynamic-import': false },
   define: { 'import.meta.url': 'bundleUrl' },
@@ -72,8 +72,8 @@ const COMMONJS_OPTIONS = {
  *
  * A dynamic import of a bundled CommonJS package, such as yaml, has only a default export.
  *
- * The AWS SDK ships only in these chunks. As a dependency, its version ranges would admit releases
- * that need Node.js 22, and `bundleDependencies` would add thousands of files to the package.
+ * The AWS SDK ships only in these chunks. As a dependency, it would add thousands of files to
+ * every installation.
  */
 export async function bundleCli(): Promise<void> {
   const commands = listFiles(join(ROOT, 'commands')).filter((path) => path.endsWith('.ts'));
@@ -136,8 +136,8 @@ function writeLicenses(outdir: string, inputs: readonly string[]): void {
 }
 
 /**
- * Bundles each group of `FAST_COMMANDS` into one CommonJS file, the only form for which Node 20
- * offers V8's code cache. Its modules are evaluated on first use.
+ * Bundles each group of `FAST_COMMANDS` into one CommonJS file, the form that `vm.Script`
+ * can load from V8's code cache. Its modules are evaluated on first use.
  */
 export async function bundleFastCommands(): Promise<void> {
   rmSync(join(ROOT, 'dist/fast'), { recursive: true, force: true });

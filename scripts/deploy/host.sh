@@ -16,7 +16,7 @@ inspect() {
   for program in node systemctl useradd tar gzip; do
     command -v $program >/dev/null || die "$program is not installed in $PATH"
   done
-  printf 'v20.19\n%s\n' "$(node --version)" | sort -cV 2>/dev/null || die "Node.js 20.19 or later is required"
+  printf 'v26.15\n%s\n' "$(node --version)" | sort -cV 2>/dev/null || die "Node.js 26.15 or later is required"
   if [ -f /etc/rkv/rkv.yaml ]; then
     grep -qx "nodeId: $1" /etc/rkv/rkv.yaml || die "/etc/rkv/rkv.yaml does not belong to node $1"
   fi

@@ -2,7 +2,7 @@
  * fast-check generators of hostile requests. They follow each protocol's grammar closely enough to
  * get past its parser, and fill it with boundary values and large repetitions.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RESP_SPECS } from '../../src/redis/commands/table.js';
 import { GRPC_RULES, HTTP_RULES } from '../../src/server/auth/rules.js';
 import { type Attack, command, type Payload, repeat } from './attack.js';

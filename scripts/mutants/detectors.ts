@@ -6,12 +6,7 @@ import type { JsonTestResults } from 'vitest/node';
 import { FIRST_SEED } from '../../test/sim/plan.js';
 import { bundleSimulator } from '../sim/bundle.js';
 import { runSeeds } from '../sim/workers.js';
-import {
-  type Detector,
-  escapeRegExp,
-  type SimulatorDetector,
-  type TestDetector,
-} from './mutant.js';
+import type { Detector, SimulatorDetector, TestDetector } from './mutant.js';
 
 export const RAFT_SCRIPTS = 'test/raft/datadriven';
 /** These failures mean that the patched code did not run, not that a test detected the bug. */
@@ -68,7 +63,7 @@ async function runVitest(tree: string, tests: readonly TestDetector[]): Promise<
     'run',
     ...files,
     '-t',
-    tests.map(({ test }) => escapeRegExp(test)).join('|'),
+    tests.map(({ test }) => RegExp.escape(test)).join('|'),
     '--reporter=json',
     '--outputFile',
     reportPath,

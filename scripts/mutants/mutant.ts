@@ -54,8 +54,6 @@ export function controlDetectors(mutants: readonly Mutant[]): Detector[] {
   return [...tests, ...searches.values()];
 }
 
-export const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
-
 /**
  * Applies a mutant's edits in memory.
  *
@@ -66,7 +64,7 @@ export function patchedFiles(root: string, { edits }: Mutant): Map<string, strin
   const files = new Map<string, string>();
   for (const { file, find, replace } of edits) {
     const text = files.get(file) ?? readFileSync(join(root, file), 'utf8');
-    const fragments = text.split(new RegExp(escapeRegExp(find).replace(/\s+/g, '\\s+')));
+    const fragments = text.split(new RegExp(find.split(/\s+/).map(RegExp.escape).join('\\s+')));
     if (fragments.length !== 2) {
       throw new Error(`Expected one match in ${file}, found ${fragments.length - 1}: ${find}`);
     }

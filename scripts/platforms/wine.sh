@@ -16,7 +16,7 @@ drive=$dir/prefix/drive_c
 export WINEPREFIX="$dir/prefix" WINEPATH='C:\node' WINEDEBUG=-all WINEDLLOVERRIDES='mscoree=;mshtml='
 
 if [ ! -f "$dir/node/bcryptprimitives.dll" ]; then
-  micromamba create -q -y -p "$dir/node" --platform win-64 -c conda-forge nodejs=22
+  micromamba create -q -y -p "$dir/node" --platform win-64 -c conda-forge nodejs=26
   # Programs written in Rust and Go need this function, which Wine 8 lacks.
   printf 'EXPORTS\nProcessPrng=advapi32.SystemFunction036\n' > "$dir/prng.def"
   ld -m i386pep --shared -e 0 "$dir/prng.def" -o "$dir/node/bcryptprimitives.dll"

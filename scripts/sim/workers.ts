@@ -29,14 +29,10 @@ const V8_FLAGS = [
 
 /** Selects the flags that this Node version supports; an unknown flag would abort the worker. */
 function workerFlags(): string[] {
-  const node = (...args: string[]) => execFileSync(NODE, args, { encoding: 'utf8' });
-  const help = node('--v8-options');
+  const help = execFileSync(NODE, ['--v8-options'], { encoding: 'utf8' });
   const isSupported = (flag: string) =>
     help.includes(`\n  ${flag.replace(/=.*/, '').replace('--no-', '--')} (`);
-  // Eager baseline compilation helps Node 20, but costs 25% once V8 has the Maglev tier.
-  const hasMaglev = Number.parseInt(node('-p', 'process.versions.node'), 10) >= 24;
-  const flags = hasMaglev ? V8_FLAGS : [...V8_FLAGS, '--always-sparkplug'];
-  return ['--enable-source-maps', ...flags.filter(isSupported)];
+  return ['--enable-source-maps', ...V8_FLAGS.filter(isSupported)];
 }
 
 /**

@@ -62,7 +62,7 @@ function compile(pattern: string): readonly Element[] {
   const elements: Element[] = [];
   /** Intern classes, since a pattern may repeat one thousands of times. */
   const classes = new Map<string, Int32Array>();
-  for (let offset = 0; offset < pattern.length && elements.length <= MAX_ELEMENTS; ) {
+  for (let offset = 0; offset < pattern.length && elements.length <= MAX_ELEMENTS;) {
     const c = pattern[offset] as string;
     if (c === '*') {
       if (elements.at(-1) !== STAR) elements.push(STAR);

@@ -185,7 +185,7 @@ class ChunkReader {
 
 /** Appends the items of one chunk to `items`, as views of it. */
 export function unpackChunk(shape: PackedShape, chunk: Uint8Array, items: Reply[]): void {
-  for (const reader = new ChunkReader(chunk); !reader.isAtEnd; ) {
+  for (const reader = new ChunkReader(chunk); !reader.isAtEnd;) {
     items.push(reader.value());
     if (shape === 'pairs') items.push(reader.score());
   }
@@ -228,7 +228,7 @@ export function chunkInProtocol(
   // The header of a score shrinks by at least 3 bytes, and a pair takes at least 13.
   const out = Buffer.allocUnsafe(chunk.length + Math.ceil(chunk.length / 13));
   let at = 0;
-  for (const reader = new ChunkReader(chunk); !reader.isAtEnd; ) {
+  for (const reader = new ChunkReader(chunk); !reader.isAtEnd;) {
     putLatin1(out, at, '*2\r\n');
     const memberStart = reader.offset;
     reader.skipBulk();

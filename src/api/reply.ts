@@ -10,14 +10,7 @@ import { ERRORS, type ErrorCode, RkvError } from '../common/errors.js';
  * - `string` is a status such as `OK`, in latin1.
  */
 export type Reply =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | Uint8Array
-  | readonly Reply[]
-  | TaggedReply;
+  null | boolean | number | bigint | string | Uint8Array | readonly Reply[] | TaggedReply;
 
 export type TaggedReply =
   | ErrorReply

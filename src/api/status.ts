@@ -21,12 +21,7 @@ export const NO_ADDRESSES: Addresses = {
 
 /** A shard's current state. `frozen` is a merge source that has stopped serving requests. */
 export type ShardStateName =
-  | 'serving'
-  | 'no-leader'
-  | 'frozen'
-  | 'splitting'
-  | 'merging'
-  | 'moving';
+  'serving' | 'no-leader' | 'frozen' | 'splitting' | 'merging' | 'moving';
 
 /** Replication status of one replica of a shard. */
 export interface MemberStatus {

@@ -107,7 +107,7 @@ export async function collectUsage(
   let isExact = true;
   let keysSoFar = 0;
   for (const database of databases) {
-    for (let cursor: string | null = FIRST_CURSOR; cursor !== null; ) {
+    for (let cursor: string | null = FIRST_CURSOR; cursor !== null;) {
       const page: UsagePage = await readPage(database, cursor);
       for (const [type, keys, bytes] of page.types) {
         byType.add(type, keys, bytes);

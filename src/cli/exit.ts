@@ -36,7 +36,7 @@ function retryShortWrites(stream: typeof process.stdout): void {
   if (!statStdio(stream.fd).isFile()) return;
   stream._write = (chunk: Buffer, _encoding, done) => {
     try {
-      for (let offset = 0; offset < chunk.length; ) offset += writeSync(stream.fd, chunk, offset);
+      for (let offset = 0; offset < chunk.length;) offset += writeSync(stream.fd, chunk, offset);
     } catch (error) {
       done(error as Error);
       return;

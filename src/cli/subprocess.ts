@@ -1,13 +1,12 @@
 /** Helpers for commands that run the user's own command, given after `--`. */
 
-import type { ChildProcess, spawn } from 'node:child_process';
-import crossSpawn from 'cross-spawn';
+import type { ChildProcess } from 'node:child_process';
 import { HAS_POSIX_SIGNALS, isInForeground } from '../common/platform.js';
 import { signalExitCode } from '../common/process.js';
 import { printToStderr } from './output.js';
 
 /** Like Node's `spawn`, but also runs the batch files of Windows, such as npm.cmd. */
-export const spawnCommand = crossSpawn as typeof spawn;
+export { spawn as spawnCommand } from 'cross-spawn';
 
 /** The exit codes that POSIX shells use. */
 const EXIT_NOT_EXECUTABLE = 126;

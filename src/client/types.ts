@@ -17,14 +17,7 @@ export type CallArgument = Bytes | number | bigint;
  * error appears only inside an array.
  */
 export type CallResult =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | Buffer
-  | RkvError
-  | CallResult[];
+  null | boolean | number | bigint | string | Buffer | RkvError | CallResult[];
 
 /** TLS settings. Certificates and keys are PEM contents, not file names. */
 export interface TlsOptions {

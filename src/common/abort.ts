@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
  * Returns a controller that also aborts when any of the parents does. Abort it when done, to detach
- * it: on Node 20, `AbortSignal.any` leaks memory in a long-lived parent.
+ * it from a long-lived parent.
  */
 export function linkSignals(...parents: (AbortSignal | undefined)[]): AbortController {
   const child = new AbortController();

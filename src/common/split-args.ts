@@ -17,7 +17,7 @@ function readQuoted(
   out: Buffer,
 ): [text: string, end: number] | null {
   let length = 0;
-  for (let at = start; at < line.length; ) {
+  for (let at = start; at < line.length;) {
     let char = line[at++]!;
     if (char === quote) return [out.toString('latin1', 0, length), at];
     if (char === '\\' && quote === '"' && at < line.length) {
@@ -42,7 +42,7 @@ function readQuoted(
 export function splitArgs(line: string): string[] | null {
   const tokens: string[] = [];
   let scratch: Buffer | undefined;
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     TOKEN_START.lastIndex = at;
     const [whole, unquoted = '', quote = ''] = TOKEN_START.exec(line)!;
     at += whole.length;

@@ -106,7 +106,7 @@ export class Slicer {
   }
 
   async run<T>(steps: Steps<T>): Promise<T> {
-    for (let last = this.#clock.monotonic(); ; ) {
+    for (let last = this.#clock.monotonic(); ;) {
       const step = steps.next();
       const now = this.#clock.monotonic();
       this.#spentMs += now - last;

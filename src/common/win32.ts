@@ -65,7 +65,7 @@ function readProcessTable(bytes = 1024 * 1024): Buffer | null {
  */
 export function readCreationTime(pid: number): number | null {
   const { createTimeAt, pidAt } = SYSTEM_PROCESS_INFORMATION;
-  for (let entry = readProcessTable(); entry !== null; ) {
+  for (let entry = readProcessTable(); entry !== null;) {
     if (entry.readUInt32LE(pidAt) === pid)
       return FILETIME_EPOCH_MS + Number(entry.readBigUInt64LE(createTimeAt) / 10_000n);
     const next = entry.readUInt32LE();

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 
-// Some releases of Node.js 24 abort the process if a worker thread is terminated while it imports a
-// CommonJS module (nodejs/node#63323), as when a long command is canceled early. `require` is safe.
+// Terminating a worker thread while it imports a CommonJS module, as when a long command is canceled
+// early, risks aborting the process (nodejs/node#63323). `require` is safe.
 const { xxh3 }: typeof import('@node-rs/xxhash') = createRequire(import.meta.url)(
   '@node-rs/xxhash',
 );

@@ -170,12 +170,13 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
   const { program, node } = spec;
   const args = [`--max-semi-space-size=${SEMI_SPACE_MIB}`, ...program.args, ...serveArgs(spec)];
   const subprocess = spawnDetached(execa, { ...program, args }, node.log, childEnvironment());
+  const channel = subprocess.nodeChildProcess;
   let failure: ChildExit['failure'] = null;
   /** Resolves the requests that the node has not acknowledged yet, by ID. */
   const unacknowledged = new Map<number, (hits: FaultHits) => void>();
   let lastRequestId = 0;
   const ready = new Promise<Extract<ChildReport, { kind: 'ready' }>>((resolve) => {
-    subprocess.on('message', (report: ChildReport) => {
+    channel.on('message', (report: ChildReport) => {
       if (report.kind === 'ready') resolve(report);
       else if (report.kind === 'failed') failure = report;
       else unacknowledged.get(report.requestId)?.(report.hits);
@@ -194,7 +195,7 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
       unacknowledged.set(requestId, resolve);
       void exit.then(() => reject(new Error('the node process has exited')));
       // If the channel has closed, the exit rejects the request.
-      subprocess.send({ ...body, requestId }, () => undefined);
+      channel.send({ ...body, requestId }, () => undefined);
     }).finally(() => unacknowledged.delete(requestId));
   };
   return {
@@ -203,7 +204,7 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
     exit,
     signal(signal) {
       if (HAS_POSIX_SIGNALS || signal !== 'SIGTERM') subprocess.kill(signal);
-      else if (subprocess.connected) subprocess.send(STOP_MESSAGE, () => undefined);
+      else if (channel.connected) channel.send(STOP_MESSAGE, () => undefined);
     },
     setFaults: (faults) => request({ kind: 'faults', faults }),
     addPeers: (peers) => request({ kind: 'dial-peers', list: formatPeers(peers) }),

@@ -157,22 +157,23 @@ async function upDetached(
   const args = [...program.args, 'cluster', 'supervise'];
   const env = { ...process.env, NODE_OPTIONS: resolveNodeOptions() };
   const supervisor = spawnDetached(await loadSpawn(), { ...program, args }, log, env);
+  const channel = supervisor.nodeChildProcess;
   const view = await new Promise<ClusterView>((resolve, reject) => {
     const onExit = (): void =>
       reject(
         new RkvError('INTERNAL', 'the supervisor exited unexpectedly', { hint: `see ${log}` }),
       );
     void supervisor.then(onExit);
-    supervisor.on('message', (report: SupervisorReport) => {
+    channel.on('message', (report: SupervisorReport) => {
       if (report.kind === 'progress') onProgress(report.message);
       else if (report.kind === 'ready') resolve(report.view);
       else reject(fromErrorReport(report));
     });
-    supervisor.send(plan);
+    channel.send(plan);
   });
   // Let this process exit while the supervisor keeps running.
-  supervisor.disconnect();
-  supervisor.unref();
+  channel.disconnect();
+  channel.unref();
   return { kind: 'detached', view };
 }
 

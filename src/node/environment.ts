@@ -156,7 +156,7 @@ function processCpuMs(): number {
   return (user + system) / 1000;
 }
 
-/** Measures this thread. `process.threadCpuUsage` needs Node 22.19 and omits run-queue time. */
+/** Measures this thread. `process.threadCpuUsage` omits run-queue time. */
 function threadTimeMeter(): () => ThreadTime {
   const last = { cpuMs: 0, waitMs: 0, processMs: 0, activeMs: 0 };
   return () => {

@@ -122,7 +122,7 @@ export class ExpiryScheduler {
     const results = await Promise.all(toPurges(free).map((purge) => this.#purge(replica, purge)));
     const unfinished = results.filter((rest): rest is Purge => Boolean(rest?.args.length));
     const repeats: Promise<unknown>[] = [];
-    for (let fields = 0; unfinished.length > 0 && fields < size; ) {
+    for (let fields = 0; unfinished.length > 0 && fields < size;) {
       const purge = unfinished[repeats.length % unfinished.length] as Purge;
       fields += maxPurgedElements(purge.args.length);
       repeats.push(this.#purge(replica, purge));

@@ -32,6 +32,9 @@ type StreamGate = (
   dispatch: (metadata?: IncomingHttpHeaders) => void,
 ) => void;
 
+/** The listener of grpc-js, which ignores the event's other arguments. */
+type StreamHandler = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
+
 /** Returns a function that starts an HTTP/2 session with the given initial settings. */
 export function createInjector(
   server: Server,
@@ -40,7 +43,7 @@ export function createInjector(
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   // The field is private, which is why package.json accepts only patch releases of grpc-js.
   const [http2] = (Reflect.get(server, 'http2Servers') as Map<Http2Server, unknown>).keys();
-  const [handle] = http2?.listeners('stream') ?? [];
+  const handle = http2?.listeners('stream')[0] as StreamHandler | undefined;
   assert(http2 !== undefined && handle !== undefined, 'unsupported version of grpc-js');
   http2.removeAllListeners('stream').on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => undefined);

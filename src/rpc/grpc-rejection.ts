@@ -1,5 +1,5 @@
 /** Tells a gRPC client why its connection is refused, without handing the connection to a server. */
-import { createServer } from 'node:http2';
+import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { status } from '@grpc/grpc-js';
@@ -27,7 +27,7 @@ export function sendGrpcRejection(socket: Socket, message: string): void {
   socket.resume().once('close', () => limited.destroy());
   limited.once('close', () => socket.destroy());
   createServer({ settings: { maxConcurrentStreams: 8 }, maxSessionMemory: 1 })
-    .on('stream', (stream) => {
+    .on('stream', (stream: ServerHttp2Stream) => {
       stream.on('error', () => undefined);
       if (!stream.destroyed && !stream.closed) stream.respond(headers, { endStream: true });
     })

@@ -27,7 +27,7 @@ async function* inBatches(messages: AsyncIterable<WatchMessage>, clock: Clock) {
       const batch: WatchMessage[] = [];
       const endOfIteration = yieldToEventLoop(clock).then(() => null);
       let result: IteratorResult<WatchMessage> | null = first;
-      for (let bytes = 0; result !== null && !result.done && bytes < BATCH_BYTES; ) {
+      for (let bytes = 0; result !== null && !result.done && bytes < BATCH_BYTES;) {
         batch.push(result.value);
         bytes += messageBytes(result.value);
         next = iterator.next();

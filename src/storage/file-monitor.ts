@@ -159,7 +159,7 @@ export class FileMonitor {
     const buffer = Buffer.allocUnsafe(MANIFEST_READ_BYTES);
     const file = await open(path);
     try {
-      for (let offset = -1; offset < parser.offset; ) {
+      for (let offset = -1; offset < parser.offset;) {
         offset = parser.offset;
         const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
         parser.parse(buffer.subarray(0, bytesRead));

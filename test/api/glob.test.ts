@@ -1,5 +1,5 @@
 /** Redis-compatible glob patterns (stringmatchlen in util.c). */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { glob, literalPrefix } from '../../src/api/glob.js';
 import { toByteKey } from '../../src/common/bytes.js';
@@ -42,7 +42,7 @@ describe('a pattern', () => {
     expect(matches(pattern, text)).toBe(false);
   });
 
-  it('has a literal prefix shared by all matches', () => {
+  it('has a literal prefix shared by all matches', async () => {
     const prefix = (pattern: string) => toByteKey(literalPrefix(Buffer.from(pattern, 'latin1')));
     expect(prefix('user:*')).toBe('user:');
     expect(prefix('a\\*b?c')).toBe('a*b');
@@ -50,7 +50,7 @@ describe('a pattern', () => {
     expect(['*', '[a]b', '?', ''].map(prefix)).toEqual(['', '', '', '']);
     const unit = fc.constantFrom('a', 'b', '*', '?', '[', ']', '\\', '^', '-');
     const text = fc.string({ unit: fc.constantFrom('a', 'b', '*', '[', '\\'), maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit, maxLength: 8 }), text, (pattern, name) => {
         if (glob(Buffer.from(pattern, 'latin1'))(name)) {
           expect(name.startsWith(prefix(pattern))).toBe(true);
@@ -79,11 +79,11 @@ describe('a pattern', () => {
     expect(glob(long.subarray(1))('a')).toBe(true);
   });
 
-  it('matches escaped literals separated by stars', () => {
+  it('matches escaped literals separated by stars', async () => {
     const token = fc.string({
       unit: fc.constantFrom('a', 'b', '*', '?', '[', ']', '-', '^', '\\'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(token, { maxLength: 5 }),
         fc.array(token, { maxLength: 5 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ReplyPacker, unpackChunk } from '../../src/api/packed-reply.js';
 import { doubleReply, pairsReply, type Reply } from '../../src/api/reply.js';
@@ -11,7 +11,7 @@ function encode(reply: Reply, protocol: Protocol): string {
   return Buffer.concat(out.take()).toString('latin1');
 }
 
-it('encodes and unpacks members with any scores like an ordinary reply', () => {
+it('encodes and unpacks members with any scores like an ordinary reply', async () => {
   const score = fc.oneof(
     fc.double({ noNaN: true }),
     fc.maxSafeInteger(),
@@ -32,5 +32,5 @@ it('encodes and unpacks members with any scores like an ordinary reply', () => {
     for (const chunk of packed.chunks) unpackChunk('pairs', chunk, unpacked);
     expect(unpacked).toEqual(items);
   });
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });

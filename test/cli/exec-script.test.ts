@@ -1,5 +1,5 @@
 /** `rkv exec -` and the line editing of `rkv shell`, against an in-memory keyspace. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { bulk, mapReply } from '../../src/api/reply.js';
 import { complete, helpFor, hintFor } from '../../src/cli/exec/completion.js';
@@ -90,7 +90,7 @@ it('gives the same results however the input is divided', async () => {
     'NOPE',
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(line), fc.integer({ min: 1, max: 40 }), async (lines, size) => {
+    fc.property(fc.array(line), fc.integer({ min: 1, max: 40 }), async (lines, size) => {
       const bytes = Buffer.from(lines.join('\r\n'));
       const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) =>
         bytes.subarray(i * size, (i + 1) * size),

@@ -1,6 +1,6 @@
 /** Users' text must not control a terminal, and a URL's password must not reach stderr. */
 import type { Command } from '@oclif/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
 import Exec from '../../commands/exec.js';
@@ -96,7 +96,7 @@ it('leaves ordinary text alone', () => {
 
 it('shows any bytes safely, and any text as the same JSON or YAML', async () => {
   const unit = fc.oneof(fc.constantFrom(...TEXT, '\n', '\\', '"', '\u{e0041}'), fc.string());
-  const property = fc.asyncProperty(fc.uint8Array(), fc.string({ unit }), async (bytes, text) => {
+  const property = fc.property(fc.uint8Array(), fc.string({ unit }), async (bytes, text) => {
     expect(await render(null, { text: () => bytes }, undefined, true)).not.toMatch(UNSAFE);
     for (const format of ['json', 'yaml'] as const) {
       const shown = String(await render({ text }, {}, format, true));

@@ -67,7 +67,7 @@ it('applies back-pressure, and resumes after being disconnected for not reading'
     limits: { stallTimeoutMs: 300 },
     async *watch({ resumeToken = '0' }) {
       try {
-        for (produced = Number(resumeToken); ; ) yield put(++produced, Buffer.alloc(64 * 1024));
+        for (produced = Number(resumeToken); ;) yield put(++produced, Buffer.alloc(64 * 1024));
       } finally {
         wasDisconnected = true;
       }

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatDouble } from '../../src/common/double.js';
 
@@ -35,9 +35,9 @@ describe('doubles', () => {
     for (const [value, text] of cases) expect([value, formatDouble(value)]).toEqual([value, text]);
   });
 
-  it('read back as the same number', () => {
+  it('read back as the same number', async () => {
     const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
-    fc.assert(
+    await fc.assert(
       fc.property(finite, (value) => Object.is(Number(formatDouble(value)), value)),
       { numRuns: 2000 },
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PackedArray } from '../../src/common/packed-array.js';
 
@@ -11,7 +11,7 @@ const value = fc
 const set = fc.record({ at: index, value });
 const retain = fc.record({ from: index, to: index });
 
-test('keeps the values of a map, and frees all of its memory', () => {
+test('keeps the values of a map, and frees all of its memory', async () => {
   const property = fc.property(
     fc.array(fc.oneof(set, set, set, retain), { size: 'medium' }),
     (steps) => {
@@ -33,5 +33,5 @@ test('keeps the values of a map, and frees all of its memory', () => {
       expect(array.bytes).toBe(0);
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });

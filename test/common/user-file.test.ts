@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import {
   checkJsonLimits,
@@ -31,8 +31,8 @@ async function linesOf(chunks: Iterable<Buffer>): Promise<Line[]> {
 }
 
 describe('decodeText', () => {
-  it('refuses invalid bytes, and loses nothing of valid ones but a BOM', () => {
-    fc.assert(
+  it('refuses invalid bytes, and loses nothing of valid ones but a BOM', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 4 }), (bytes) => {
         const withBom = Buffer.concat([Buffer.from('\ufeff'), bytes]);
         if (isUtf8(bytes))
@@ -70,7 +70,7 @@ describe('readLines', () => {
   it('gives the same lines for any line end, BOM and division into chunks', async () => {
     const text = fc.string({ unit: fc.constantFrom('a', ' ', 'é', '😀', '\u2028'), maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(text),
         fc.constantFrom('\n', '\r\n', '\r'),
         fc.constantFrom('', '\ufeff'),
@@ -107,9 +107,9 @@ describe('readLines', () => {
   });
 });
 
-it('counts the values of JSON, but no punctuation in its strings', () => {
+it('counts the values of JSON, but no punctuation in its strings', async () => {
   const limit = { ...LIMIT, maxValues: 4 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'[{,"\\a'), size: 'medium' }), (text) => {
       checkJsonLimits(JSON.stringify({ [text]: [text, text, text] }), 'x', limit);
       expect(() => checkJsonLimits(JSON.stringify([text, [text], {}]), 'x', limit)).toThrow(
@@ -122,7 +122,7 @@ it('counts the values of JSON, but no punctuation in its strings', () => {
 it('reads a long double-quoted YAML string like a short one', async () => {
   const padding = 'x'.repeat(100);
   await fc.assert(
-    fc.asyncProperty(fc.string({ unit: 'binary' }), async (text) => {
+    fc.property(fc.string({ unit: 'binary' }), async (text) => {
       const json = JSON.stringify(text).slice(1, -1);
       const lines = [`a: "${json}"`, `b: &b "${padding}${json}"`, 'c: *b', `d: "${padding}\\x41"`];
       const values = [...(await readYaml(write(lines.join('\n')))).values()];

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { type Interfaces, Parser } from '@oclif/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { optionFlags, optionsFromFlags } from '../../src/cli/option-flags.js';
 import { loadOptions, resolveEmbeddedOptions, toFlags } from '../../src/config/load.js';
@@ -105,22 +105,17 @@ describe('a file as people write it', () => {
       filler: fc.constantFrom([], [''], ['# comment'], ['---']),
     });
     await fc.assert(
-      fc.asyncProperty(
-        word,
-        fc.integer({ min: 1, max: 256 }),
-        style,
-        async (name, shards, style) => {
-          const { lineEnd, start, quote, space, filler } = style;
-          const lines = Object.entries({ clusterName: name, adminPasswordFile: name, shards }).map(
-            ([key, value]) => `${key}:${space}${quote}${value}${quote}${space}`,
-          );
-          expect(await load(start + ['# rkv', ...filler, ...lines].join(lineEnd))).toMatchObject({
-            clusterName: name,
-            adminPasswordFile: join(dir, name),
-            shards,
-          });
-        },
-      ),
+      fc.property(word, fc.integer({ min: 1, max: 256 }), style, async (name, shards, style) => {
+        const { lineEnd, start, quote, space, filler } = style;
+        const lines = Object.entries({ clusterName: name, adminPasswordFile: name, shards }).map(
+          ([key, value]) => `${key}:${space}${quote}${value}${quote}${space}`,
+        );
+        expect(await load(start + ['# rkv', ...filler, ...lines].join(lineEnd))).toMatchObject({
+          clusterName: name,
+          adminPasswordFile: join(dir, name),
+          shards,
+        });
+      }),
     );
   });
 

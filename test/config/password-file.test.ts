@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, expect, it, vi } from 'vitest';
 import { credentialsFromFlags } from '../../src/cli/client-command.js';
 import { loginInterceptors } from '../../src/client/security.js';
@@ -22,8 +22,8 @@ it('reads the visible password, with any BOM, line ends and blank lines', async 
   const before = fc.constantFrom('', '\ufeff', '\n', '\ufeff \r\n');
   const after = fc.constantFrom('', '\n', '\r\n', '\r', '\n\n', '\r\n \r\n');
   await fc.assert(
-    fc.asyncProperty(before, password, after, async (...parts) => {
-      expect(await read(parts.join(''))).toBe(parts[1]);
+    fc.property(before, password, after, async (prefix, text, suffix) => {
+      expect(await read(prefix + text + suffix)).toBe(text);
     }),
   );
 });

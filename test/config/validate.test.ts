@@ -1,5 +1,5 @@
 /** Every cross-option constraint holds for the defaults and detects a violation. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   MAX_BATCH_BYTES,
@@ -48,7 +48,7 @@ describe('option constraints', () => {
   });
 });
 
-it('derives consistent limits from any valid options', () => {
+it('derives consistent limits from any valid options', async () => {
   const within = ({ min, max }: IntRange) => fc.integer({ min, max });
   const configurations = fc.record({
     electionMs: within(OPTION_SPECS.electionMs),
@@ -57,7 +57,7 @@ it('derives consistent limits from any valid options', () => {
     logBytesPerGroup: within(OPTION_SPECS.logBytesPerGroup),
     diskReserveBytes: within(OPTION_SPECS.diskReserveBytes),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(configurations, (options) => {
       const limits = deriveLimits(defaultOptions(options));
       expect(limits.heartbeatMs % limits.tickMs).toBe(0);

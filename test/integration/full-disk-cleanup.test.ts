@@ -46,7 +46,7 @@ async function fill(toCall: (i: number, value: Buffer) => Call): Promise<number[
   const written: number[] = [];
   let next = 0;
   // The WAL shrinks once space is low, which makes room for more.
-  for (let before = -1; written.length > before; ) {
+  for (let before = -1; written.length > before;) {
     before = written.length;
     await concurrently(async () => {
       for (;;) {

@@ -130,14 +130,14 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     await second.ping();
     expect(await scrape()).toContain('rkv_connections{api="resp"} 2\n');
     second.disconnect();
-    await expect.poll(scrape, WAIT).toContain('rkv_connections{api="resp"} 1\n');
+    await expect.poll(() => scrape(), WAIT).toContain('rkv_connections{api="resp"} 1\n');
     expect(await scrape()).toContain('rkv_connections_accepted_total{api="resp"} 2\n');
     await eventually('count(sum by (api) (rkv_connections) > 0)').toEqual([3]);
   });
 
   it('counts jobs', async () => {
     await cluster.rkv('shard', 'split', '3');
-    await expect.poll(scrape, WAIT).toContain('rkv_jobs{kind="split",state="done"} 1\n');
+    await expect.poll(() => scrape(), WAIT).toContain('rkv_jobs{kind="split",state="done"} 1\n');
   });
 
   it('reports memory by component', async () => {

@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
 import { DEFAULT_RESP_LIMITS } from '../../src/redis/types.js';
@@ -84,7 +84,7 @@ describe.skipIf(!installed)('Redis', () => {
     const part = fc.constantFrom('"', "'", '\\', 'x', '4', 'n', 'a', ' ', '\t', '\v', '\r', '\xff');
     const line = fc.array(part, { maxLength: 12 }).map((parts) => parts.join(''));
     await fc.assert(
-      fc.asyncProperty(fc.array(line, { minLength: 1, maxLength: 20 }), async (lines) => {
+      fc.property(fc.array(line, { minLength: 1, maxLength: 20 }), async (lines) => {
         const sent = lines.map((text) => `eval "return ARGV" 0 ${text}\n`).join('');
         const bytes = Buffer.from(sent, 'latin1');
         const replies = (await exchange(bytes, SENTINEL)).map(toPlain);

@@ -7,7 +7,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { splitAddress } from '../../src/common/address.js';
@@ -239,9 +239,7 @@ describe('HTTP', () => {
       mutationsOf([Buffer.from(valid)]),
       wrongShapes.map((value) => JSON.stringify(value)),
     );
-    await fc.assert(
-      fc.asyncProperty(bodies, async (body) => (await post(path, body)).status !== 500),
-    );
+    await fc.assert(fc.property(bodies, async (body) => (await post(path, body)).status !== 500));
   });
 });
 
@@ -315,7 +313,7 @@ it('survives damaged protobuf and join requests', async () => {
     ['peer', '/rkv.peer.Peer/Join', joinCodec.encode({ kind: 'cluster' })],
   ] as const) {
     const session = openSession(victim()[port]);
-    for (const message of fc.sample(mutationsOf([valid]), 100))
+    for (const message of await fc.sample(mutationsOf([valid]), { numRuns: 100 }))
       await grpcStatus(session, path, message);
     expect(await grpcStatus(session, path, valid)).toBe(0);
   }

@@ -1,5 +1,5 @@
 /** Random commands over a few keys, sessions and times, so that collisions are common. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeExec } from '../../src/kv/commands/transaction.js';
 import { type Arg, at, command, session, type WriteStep } from './driver.js';
 

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Permissions } from '../../src/kv/access/permissions.js';
 import { type Access, scanPrefix } from '../../src/kv/spec/access.js';
 
-it('allows exactly the names that start with one of its prefixes', () => {
+it('allows exactly the names that start with one of its prefixes', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'c', 'e'), maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text), text, (prefixes, key) => {
       const readKeys = prefixes.map((prefix) => `${prefix}*`);
       const permissions = new Permissions({

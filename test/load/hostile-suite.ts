@@ -7,7 +7,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ATTACKER, type Attack, prepareAttack } from '../../scripts/hostile/attack.js';
 import { holdMsFor, KNOWN_ATTACKS } from '../../scripts/hostile/known-attacks.js';
@@ -96,7 +96,7 @@ export function testHostileClients(containerMib: number): void {
         maxLength: CONCURRENT_ATTACKS,
       });
       await fc.assert(
-        fc.asyncProperty(attacks, async (batch) => {
+        fc.property(attacks, async (batch) => {
           replies.push(...(await survive(batch, isLoggedIn, isLoggedIn ? 1000 : 300)));
         }),
         // Shrinking would need a new cluster for each attempt.

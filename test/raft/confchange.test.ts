@@ -1,5 +1,5 @@
 /** Configuration changes preserve the invariants, and invalid ones are rejected. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checkConfInvariants, isJoint, nextConfState } from '../../src/raft/confchange.js';
 import { describeConfState } from '../../src/raft/describe.js';
@@ -32,8 +32,8 @@ const parse = (text: string, autoLeave = false): ConfChange => ({
 });
 
 describe('nextConfState', () => {
-  it('joint_safety, simple_safety: any chain of changes keeps the invariants', () => {
-    fc.assert(
+  it('joint_safety, simple_safety: any chain of changes keeps the invariants', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 20 }), (chain) => {
         let current = members([1, 2, 3]);
         for (const next of chain) {
@@ -53,8 +53,8 @@ describe('nextConfState', () => {
     );
   });
 
-  it('joint_idempotency, simple_idempotency: a repeated change is rejected as a no-op', () => {
-    fc.assert(
+  it('joint_idempotency, simple_idempotency: a repeated change is rejected as a no-op', async () => {
+    await fc.assert(
       fc.property(steps, fc.boolean(), (list, autoLeave) => {
         const start = members([1, 2, 3], { learners: [4] });
         const once = nextConfState(start, { kind: 'change', steps: list, autoLeave });
@@ -68,8 +68,8 @@ describe('nextConfState', () => {
     );
   });
 
-  it('a joint change gives the same result as its steps applied singly', () => {
-    fc.assert(
+  it('a joint change gives the same result as its steps applied singly', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const start = members([1, 2, 3], { learners: [4] });
         const joint = nextConfState(start, { kind: 'change', steps: list, autoLeave: false });

@@ -1,5 +1,5 @@
 /** RaftLog, including a model-based test against a plain array. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntrySizes, RaftLog } from '../../src/raft/log.js';
 import type { EntryMeta } from '../../src/raft/types.js';
@@ -115,8 +115,8 @@ function run(log: RaftLog, model: Model, step: Op, number: number): void {
 }
 
 describe('log', () => {
-  it('matches the reference model', () => {
-    fc.assert(
+  it('matches the reference model', async () => {
+    await fc.assert(
       fc.property(fc.array(op, { maxLength: 60 }), (steps) => {
         const log = createLog([]);
         const model = new Model();

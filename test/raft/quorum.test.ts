@@ -1,5 +1,5 @@
 /** Compares quorum calculations with a brute-force model. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { jointAcked, jointVote, majorityAcked, majorityVote } from '../../src/raft/quorum.js';
 import type { ReplicaId } from '../../src/shard/ids.js';
@@ -30,8 +30,8 @@ function modelVote(set: number[], vote: (n: number) => boolean | undefined): str
 const ids = (set: number[]) => set as ReplicaId[];
 
 describe('quorum', () => {
-  it('majority_commit: matches the model', () => {
-    fc.assert(
+  it('majority_commit: matches the model', async () => {
+    await fc.assert(
       fc.property(voters, reached, (set, map) => {
         const value = (n: number) => map[String(n)] ?? 0;
         expect(majorityAcked(ids(set), value)).toBe(modelReached(set, value));
@@ -39,8 +39,8 @@ describe('quorum', () => {
     );
   });
 
-  it('majority_vote: matches the model', () => {
-    fc.assert(
+  it('majority_vote: matches the model', async () => {
+    await fc.assert(
       fc.property(half, votes, (set, map) => {
         const vote = (n: number) => map[String(n)];
         expect(majorityVote(ids(set), vote)).toBe(modelVote(set, vote));
@@ -48,8 +48,8 @@ describe('quorum', () => {
     );
   });
 
-  it('joint_commit: the smaller of both halves', () => {
-    fc.assert(
+  it('joint_commit: the smaller of both halves', async () => {
+    await fc.assert(
       fc.property(voters, half, reached, (incoming, outgoing, map) => {
         const value = (n: number) => map[String(n)] ?? 0;
         const both = { voters: ids(incoming), outgoing: ids(outgoing) };
@@ -59,8 +59,8 @@ describe('quorum', () => {
     );
   });
 
-  it('joint_vote: requires both majorities', () => {
-    fc.assert(
+  it('joint_vote: requires both majorities', async () => {
+    await fc.assert(
       fc.property(voters, half, votes, (incoming, outgoing, map) => {
         const vote = (n: number) => map[String(n)];
         const halves = [modelVote(incoming, vote), modelVote(outgoing, vote)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nextConfState } from '../../src/raft/confchange.js';
 import type { Placement } from '../../src/raftstore/desired-state.js';
@@ -66,7 +66,7 @@ describe('nextMembershipStep', () => {
     const desired = [placement(2), placement(3), placement(4)];
     let shard = shardOn(1, 2, 3);
     const steps: unknown[] = [];
-    for (let step = nextMembershipStep(desired, groupState(shard)); step !== null; ) {
+    for (let step = nextMembershipStep(desired, groupState(shard)); step !== null;) {
       steps.push(step.change.kind === 'change' && step.change.steps);
       shard = applyStep(shard, step);
       step = nextMembershipStep(desired, groupState(shard));
@@ -82,12 +82,12 @@ describe('nextMembershipStep', () => {
     expect(shard.members.map(({ node }) => node)).toEqual([2, 3, 4]);
   });
 
-  it('converges from any placement without a dip in the number of voters', () => {
+  it('converges from any placement without a dip in the number of voters', async () => {
     const someNodes = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), {
       minLength: 1,
       maxLength: 5,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(someNodes, someNodes, someNodes, (from, via, to) => {
         let shard = shardOn(...from);
         const minVoters = Math.min(from.length, via.length, to.length);

@@ -1,7 +1,7 @@
 /** What a connection may run after the cluster has failed one of its commands. */
 
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { errorReply } from '../../src/api/reply.js';
 import type { RoutedResponse } from '../../src/cluster/router/types.js';
@@ -35,7 +35,7 @@ async function run(
 ) {
   const appliedArgs = new Set<string>();
   const pipeline = client.pipeline(commands.split(',').map((line) => line.split(' ')));
-  for (let step = 0; ; ) {
+  for (let step = 0; ;) {
     const replies = await Promise.race([pipeline, nextIteration()]);
     if (replies) return { replies, appliedArgs };
     const [index, failure] = answers[step] ?? [0, null];
@@ -77,7 +77,7 @@ describe.each(['address', 'clusterAddress'] as const)('on the port at %s', (port
       SHED,
       STOPPED,
     );
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(fc.constantFrom(...STEPS), { minLength: 2 }),
       fc.array(fc.tuple(fc.nat(2), failure)),
       async (steps, answers) => {

@@ -102,7 +102,7 @@ describe('a request with many arguments', () => {
     await expect.poll(() => router.held.length).toBe(4);
     const other = await open('app');
     // Enough round-robin turns for another request to be unpacked, if it were allowed to start.
-    for (const end = counts.slices + 200; counts.slices < end; ) await other.call('PING');
+    for (const end = counts.slices + 200; counts.slices < end;) await other.call('PING');
     expect(router.held).toHaveLength(4);
     for (const held of [...router.held]) held.finish();
     await expect.poll(() => router.held.length).toBe(2);

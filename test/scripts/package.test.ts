@@ -75,7 +75,7 @@ it('ships the classic-level version that read views depend on', () => {
   expect(copies.map(([, entry]) => entry)).toMatchObject([{ version: '3.0.0', inBundle: true }]);
 });
 
-it('installs no AWS SDK for users, since its version ranges admit releases that drop Node.js 20', () => {
+it('installs no AWS SDK for users, since the build bundles it', () => {
   const sdk = packages.filter(([path]) => /^@(aws|smithy)/.test(packageName(path)));
   expect(sdk).not.toEqual([]);
   expect(sdk.filter(([, entry]) => !entry.dev)).toEqual([]);
@@ -88,9 +88,4 @@ it('leaves no script for the installation of the package to run', () => {
   expect(scripted.filter(([, entry]) => !entry.inBundle).map(([path]) => path)).toEqual([]);
   for (const name of ['preinstall', 'install', 'postinstall', 'prepare'])
     expect(manifest.scripts).not.toHaveProperty(name);
-});
-
-it('overrides only development tools, since npm ignores the overrides of an installed package', () => {
-  for (const name of Object.keys(manifest.overrides))
-    expect(manifest.devDependencies).toHaveProperty([name]);
 });

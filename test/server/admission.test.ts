@@ -98,7 +98,7 @@ class Model {
   run(seconds: number, rate: number, patienceMs = 1000) {
     this.answeredInTime = 0;
     this.metrics.shedRequests = 0;
-    for (const end = this.now + 1000 * seconds; this.now < end; ) {
+    for (const end = this.now + 1000 * seconds; this.now < end;) {
       this.now += TICK_MS;
       for (const done of this.queue.splice(0, (this.capacity * TICK_MS) / 1000))
         done(this.response);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { LINEARIZABLE, type RequestId } from '../../src/api/request.js';
 import type { Authority, Routed, RoutedResponse } from '../../src/cluster/router/types.js';
@@ -45,7 +45,7 @@ function setUp() {
   return { clock, held, router, send, respond, inFlight };
 }
 
-it('never applies an abandoned write after a later one, however the router reorders and fails', () => {
+it('never applies an abandoned write after a later one, however the router reorders and fails', async () => {
   const keys = fc.subarray(['a', 'b', 'c'], { minLength: 1 });
   const step = fc.record({
     keys,
@@ -85,7 +85,7 @@ it('never applies an abandoned write after a later one, however the router reord
       ),
     ).toEqual([]);
   });
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });
 
 it.each([

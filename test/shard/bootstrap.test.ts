@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { effectiveReplicationFactor, initialGroups } from '../../src/shard/bootstrap.js';
 import { nodeId } from '../../src/shard/ids.js';
@@ -14,8 +14,8 @@ describe('the groups of a new cluster', () => {
     expect(effectiveReplicationFactor(9, 5)).toBe(5);
   });
 
-  it('every bucket belongs to exactly one shard; members are distinct nodes', () => {
-    fc.assert(
+  it('every bucket belongs to exactly one shard; members are distinct nodes', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 9 }),
         fc.integer({ min: 1, max: 256 }),

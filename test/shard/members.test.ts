@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../src/common/assert.js';
 import type { NodeId, ReplicaId } from '../../src/shard/ids.js';
@@ -62,7 +62,7 @@ describe('members', () => {
     expect(() => applyConfigToDescriptor(initial, { placed: [] }, unknown)).toThrow(AssertionError);
   });
 
-  it('round-trips any configuration', () => {
+  it('round-trips any configuration', async () => {
     const subset = fc
       .uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 5 })
       .map((list) => ids(...list.sort((a, b) => a - b)));
@@ -73,7 +73,7 @@ describe('members', () => {
       learnersNext: subset,
       autoLeave: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(members, (raft) => {
         const learners = raft.learners.filter((id) => !raft.voters.includes(id));
         const valid = { ...raft, learners };

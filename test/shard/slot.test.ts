@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crc16, keySlot, prefixSlot, SLOTS } from '../../src/shard/slot.js';
 
@@ -22,10 +22,10 @@ describe('the slot of a key', () => {
     expect(keySlot(Buffer.from('foo{{bar}}zap'))).toBe(crc16(Buffer.from('{bar')) % SLOTS);
   });
 
-  it('is determined by a prefix only if the prefix has a complete hash tag', () => {
+  it('is determined by a prefix only if the prefix has a complete hash tag', async () => {
     const byte = fc.constantFrom(...Buffer.from('{}a'));
     const bytes = fc.array(byte, { maxLength: 6 }).map((values) => Buffer.from(values));
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.array(bytes, { minLength: 20, maxLength: 20 }), (prefix, suffixes) => {
         const known = prefixSlot(prefix);
         expect(known !== null).toBe(/^[^{]*\{[^}]+\}/.test(prefix.toString()));
@@ -35,9 +35,9 @@ describe('the slot of a key', () => {
     );
   });
 
-  it('matches the reference for arbitrary bytes and braces', () => {
+  it('matches the reference for arbitrary bytes and braces', async () => {
     const byte = fc.oneof(fc.constantFrom(0x7b, 0x7d), fc.integer({ min: 0, max: 255 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(byte, { maxLength: 24 }), (bytes) => {
         const key = Buffer.from(bytes);
         expect(keySlot(key)).toBe(slotBySpecification(key));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** Damaged copies of valid inputs, which reach deeper into a decoder than random bytes do. */
 export function mutationsOf(corpus: readonly Uint8Array[]): fc.Arbitrary<Buffer> {

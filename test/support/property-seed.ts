@@ -3,7 +3,7 @@
  * the same ones as the author's. Outside a git checkout, the seed stays random.
  */
 import { spawnSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const config = fc.readConfigureGlobal();
 if (config.seed === undefined) {

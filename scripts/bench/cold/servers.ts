@@ -162,12 +162,12 @@ export class RkvServer implements Server {
       buffer: { stdout: false },
     });
     finished.catch(() => undefined);
-    scope.adopt(finished);
+    scope.adopt(finished.nodeChildProcess);
     let hasOutput = false;
     finished.stdout.on('data', () => {
       hasOutput = true;
     });
-    await waitFor('the backup to start', () => hasOutput || hasExited(finished));
+    await waitFor('the backup to start', () => hasOutput || hasExited(finished.nodeChildProcess));
     return { finished };
   }
 
@@ -187,7 +187,7 @@ export class RkvServer implements Server {
       timeout: durationMs,
       reject: false,
     });
-    scope.adopt(backup);
+    scope.adopt(backup.nodeChildProcess);
     const { failed, timedOut, stderr } = await backup;
     assert(timedOut || !failed, stderr);
     for (const [i, node] of this.processes.entries()) {
@@ -202,7 +202,7 @@ export class RkvServer implements Server {
     });
     return () => {
       const restore = execa(process.execPath, this.#backupArgs('restore', '-'));
-      scope.adopt(restore);
+      scope.adopt(restore.nodeChildProcess);
       const input = createReadStream(file);
       scope.defer(() => void input.destroy());
       input.pipe(restore.stdin, { end: !timedOut });

@@ -278,7 +278,7 @@ async function runBacklog(
   );
   const input = JSON.stringify({ address, action, payloads, ...limit });
   const child = execa({ cwd, input })`${process.execPath} bullmq-backlog.js`;
-  scope.adopt(child);
+  scope.adopt(child.nodeChildProcess);
   return JSON.parse((await child).stdout);
 }
 

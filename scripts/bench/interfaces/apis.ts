@@ -80,7 +80,7 @@ export function overHttp(scope: Scope, address: string): Store {
       ),
     async scan(prefix) {
       const values: string[] = [];
-      for (let cursor = ''; cursor !== null; ) {
+      for (let cursor = ''; cursor !== null;) {
         const page = JSON.parse(await http('GET', `/v1/kv?prefix=${prefix}&cursor=${cursor}`));
         values.push(...valuesOf(page.items));
         cursor = page.cursor;

@@ -141,7 +141,7 @@ export function etcdOverGrpc(scope: Scope, address: string): Store & Coordinator
       const responses = call[Symbol.asyncIterator]();
       await responses.next();
       const receive = async () => {
-        for (let seen = 0; seen < count; ) seen += (await responses.next()).value.events.length;
+        for (let seen = 0; seen < count;) seen += (await responses.next()).value.events.length;
         call.on('error', () => undefined).cancel();
       };
       return { received: receive() };

@@ -117,10 +117,7 @@ export async function timeCommand(
 ) {
   const repeat = async (): Promise<number[]> => {
     const times: number[] = [];
-    for (
-      const end = performance.now() + durationMs;
-      times.length < 3 || performance.now() < end;
-    ) {
+    for (const end = performance.now() + durationMs; times.length < 3 || performance.now() < end;) {
       let reply: unknown;
       times.push(await timeMs(async () => (reply = await connection.callWithArgs(command))));
       assert(Array.isArray(reply), `${command.slice(0, 3).join(' ')}: ${reply}`);
@@ -157,7 +154,7 @@ export async function* timeQueries(
 
 /** Repeats all queries, until V8 has compiled their paths. That takes thousands of them. */
 export async function warmUp(connection: RespClient, durationMs: number): Promise<void> {
-  for (const end = performance.now() + durationMs; performance.now() < end; )
+  for (const end = performance.now() + durationMs; performance.now() < end;)
     for (const { command } of Object.values(QUERIES)) await connection.callWithArgs(command);
 }
 

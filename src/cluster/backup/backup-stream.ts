@@ -231,7 +231,7 @@ export class BackupReader {
 
   async #read(length: number): Promise<Buffer> {
     const buffer = Buffer.allocUnsafe(length);
-    for (let offset = 0; offset < length; ) {
+    for (let offset = 0; offset < length;) {
       if (!(await this.#hasMore())) throw this.invalid('it is truncated');
       const copied = this.#unread.copy(buffer, offset);
       this.#unread = this.#unread.subarray(copied);

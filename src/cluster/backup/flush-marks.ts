@@ -112,10 +112,7 @@ export class FlushMarks {
 
   /** Adds a wait to the set until it is ended, or times out. */
   #startWait(waits: Set<EndWait>, waitMs: number): { ended: Promise<boolean>; end: EndWait } {
-    let resolve: EndWait;
-    const ended = new Promise<boolean>((done) => {
-      resolve = done;
-    });
+    const { promise: ended, resolve } = Promise.withResolvers<boolean>();
     const end: EndWait = (isMarked) => {
       timer.cancel();
       waits.delete(end);

@@ -263,7 +263,7 @@ export class Balancer {
   /** Plans one round's transfers. `isDelayed` means that further ones wait for `mayFollowWorkload`. */
   async #planTransfers(view: ClusterView, mayFollowWorkload: boolean) {
     const steps: BalanceStep[] = [];
-    for (let current = view; steps.length < MAX_LEADER_CHANGES_PER_ROUND; ) {
+    for (let current = view; steps.length < MAX_LEADER_CHANGES_PER_ROUND;) {
       const next = nextLeaderTransfers(current);
       const isDelayed = !mayFollowWorkload && next.some(({ why }) => why !== LEADER_REASONS.place);
       if (next.length === 0 || isDelayed) return { steps, isDelayed };

@@ -278,7 +278,7 @@ function* readMember(
   const database = reader.byte();
   const args = new Array<Uint8Array>(reader.count());
   if (hasScriptId) args[0] = readScript(reader, sources);
-  for (let i = hasScriptId ? 1 : 0; i < args.length; ) {
+  for (let i = hasScriptId ? 1 : 0; i < args.length;) {
     args[i] = reader.bytes();
     if (++i % ITEMS_PER_STEP === 0) yield;
   }

@@ -135,10 +135,7 @@ export class SubscriberPresence {
     const wasSet = this.#lingerTicks > 0;
     this.#lingerTicks = LINGER_TICKS;
     if (!wasSet) {
-      let resolve!: () => void;
-      const promise = new Promise<void>((done) => {
-        resolve = done;
-      });
+      const { promise, resolve } = Promise.withResolvers<void>();
       this.#wait = { promise, resolve, ticksLeft: MAX_WAIT_TICKS };
       this.#updatePeers();
     }

@@ -111,8 +111,7 @@ export class ScriptRouter implements Router {
             ? batchRequest(this.#expand(scripts, functions, request.members), request)
             : (this.#expand(scripts, functions, [request])[0] as BatchMember);
         if (expanded.scriptIdentity === scriptIdentity) return expanded;
-        // On Node 20, a spread that adds a field gives every copy its own hidden class.
-        const identified = Object.assign({}, expanded, { scriptIdentity });
+        const identified = { ...expanded, scriptIdentity };
         // A client's retry must find the reply of a try that ran before the user lost its write access.
         return routed.requestId === null ? asReadIfPossible(identified) : identified;
       };

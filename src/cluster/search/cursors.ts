@@ -294,7 +294,7 @@ function* takeBatch(cursor: Cursor, count: number): Steps<Batch> {
 }
 
 function* takeRows(cursor: Cursor, count: number): Generator<Row> {
-  for (let rows = 0, bytes = 0; rows < count && cursor.rows > 0 && bytes < MAX_BATCH_BYTES; ) {
+  for (let rows = 0, bytes = 0; rows < count && cursor.rows > 0 && bytes < MAX_BATCH_BYTES;) {
     cursor.reader ??= readRows(cursor.chunks.slice(0, 1));
     const next = cursor.reader.next();
     if (next.done) {

@@ -114,7 +114,7 @@ export class Resolver {
     progress?: { appliedChunks: number },
   ): Promise<number[] | null> {
     const finished: number[] = [];
-    for (let items = participants; items.length > 0; ) {
+    for (let items = participants; items.length > 0;) {
       const unfinished: WeightedItem[] = [];
       const sent = this.#operations.send(
         { kind: 'resolve', id, isCommit, isAwaited: progress && true, items },

@@ -89,7 +89,7 @@ export class TokenCodec {
     const registeredAt = reader.varint();
     const isSyncing = reader.flag();
     const cursors: Cursor[] = [];
-    for (let { first } = this.#buckets; first <= this.#buckets.last; ) {
+    for (let { first } = this.#buckets; first <= this.#buckets.last;) {
       const last = reader.byte();
       if (last < first || last > this.#buckets.last) throw invalid();
       const position = { revision: reader.varint(), offset: reader.varint() };

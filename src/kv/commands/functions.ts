@@ -156,7 +156,7 @@ function restoreLibraries(txn: Txn, findSpec: FindSpec, args: Args): Reply {
       'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.',
     );
   const libraries = new Map<string, StoredLibrary>();
-  for (const { reader } = openPayload(txn, arg(args, 0)); !reader.ended; ) {
+  for (const { reader } = openPayload(txn, arg(args, 0)); !reader.ended;) {
     const opcode = reader.byte();
     if (opcode === PRE_GA_OPCODE) throw invalidScript('Pre-GA function format not supported');
     if (opcode !== LIBRARY_OPCODE) throw invalidScript('given type is not a function');

@@ -197,7 +197,7 @@ export function decodeRegisters(value: Uint8Array): Uint8Array | null {
     return registers;
   }
   let register = 0;
-  for (let offset = HEADER_BYTES; offset < value.length; ) {
+  for (let offset = HEADER_BYTES; offset < value.length;) {
     const run = runAt(value, offset);
     if (register + run.length > REGISTERS) return null;
     registers.fill(run.value, register, register + run.length);
@@ -258,7 +258,7 @@ function sigma(fraction: number): number {
   let x = fraction;
   let y = 1;
   let z = x;
-  for (let before = Number.NaN; z !== before; ) {
+  for (let before = Number.NaN; z !== before;) {
     x *= x;
     before = z;
     z += x * y;
@@ -272,7 +272,7 @@ function tau(fraction: number): number {
   let x = fraction;
   let y = 1;
   let z = 1 - x;
-  for (let before = Number.NaN; z !== before; ) {
+  for (let before = Number.NaN; z !== before;) {
     x = Math.sqrt(x);
     before = z;
     y *= 0.5;

@@ -55,7 +55,7 @@ export function inScoreOrder<T extends { readonly score: number }>(
   const counts = new Uint32Array(items.length);
   for (const item of items) {
     let first = 0;
-    for (let end = scores.length; first < end; ) {
+    for (let end = scores.length; first < end;) {
       const middle = (first + end) >>> 1;
       if ((scores[middle] as number) < item.score) first = middle + 1;
       else end = middle;

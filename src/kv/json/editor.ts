@@ -101,7 +101,7 @@ export class JsonEditor {
     const { meter } = this.#root;
     meter.charge(sortSteps(nodes.length));
     const sorted = nodes.toSorted((a, b) => a.start - b.start);
-    for (let next = 0; next < sorted.length; ) {
+    for (let next = 0; next < sorted.length;) {
       const outer = sorted[next]!;
       const inner: JsonNode[] = [];
       for (; next < sorted.length && sorted[next]!.start < outer.end; next++)

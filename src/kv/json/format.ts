@@ -125,7 +125,7 @@ function forEachGap(
     visit(offset, indent, level);
   };
   let depth = 0;
-  for (let offset = 0; offset < text.length; ) {
+  for (let offset = 0; offset < text.length;) {
     const byte = text[offset];
     offset = byte === QUOTE ? stringEnd(text, offset) : offset + 1;
     if (byte === COLON) visit(offset, space, 1);

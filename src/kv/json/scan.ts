@@ -60,7 +60,7 @@ export function valueEnd(text: Buffer, start: number): number {
 export function nestingDepth(text: Buffer): number {
   let depth = 0;
   let maxDepth = 0;
-  for (let offset = 0; offset < text.length; ) {
+  for (let offset = 0; offset < text.length;) {
     const byte = text[offset];
     if (isOpening(byte)) maxDepth = Math.max(maxDepth, ++depth);
     else if (isClosing(byte)) depth--;

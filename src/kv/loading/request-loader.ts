@@ -106,7 +106,7 @@ export class RequestLoader {
     if (this.#declaredNeed === need || this.#declaredNeed === 'value') return;
     this.#declaredNeed = need;
     const state = this.#state;
-    for (let at = 0; at < keys.length && !this.#isOverBudget && !state.detached; ) {
+    for (let at = 0; at < keys.length && !this.#isOverBudget && !state.detached;) {
       const slice = keys.slice(at, at + KEYS_PER_SLICE).map((ref) => ({ need, ...ref }));
       at += slice.length;
       this.#declaredKeyCount += slice.length;

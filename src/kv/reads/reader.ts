@@ -59,8 +59,7 @@ const DISK_BEHIND = new RkvError(
 type Attempt = ReadResult | Interruption | Promise<ReadResult>;
 
 type RangeRead =
-  | CommandRequest
-  | OperationOf<'scan-keys' | 'walk-keys' | 'count-keys' | 'watch-read'>;
+  CommandRequest | OperationOf<'scan-keys' | 'walk-keys' | 'count-keys' | 'watch-read'>;
 
 const isRangeRead = (work: ShardWork): work is RangeRead =>
   work.kind === 'command'

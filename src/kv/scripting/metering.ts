@@ -17,7 +17,7 @@ const MUTABLE = 1;
 
 /** Skips LEB128 integers, which may be too large for `ByteReader.varint`. */
 function skipIntegers(code: ByteReader, count: number): void {
-  for (let left = count; left > 0; ) if (code.byte() < 0x80) left--;
+  for (let left = count; left > 0;) if (code.byte() < 0x80) left--;
 }
 
 const leb128 = (value: number): number[] =>
@@ -82,7 +82,7 @@ export function addMetering(
 ): Buffer {
   const output = [binary.subarray(0, HEADER_BYTES)];
   let fuelGlobal = 0;
-  for (const module = new ByteReader(binary.subarray(HEADER_BYTES)); module.remaining > 0; ) {
+  for (const module = new ByteReader(binary.subarray(HEADER_BYTES)); module.remaining > 0;) {
     const id = module.byte();
     const section = new ByteReader(module.bytes());
     let content: Buffer[];

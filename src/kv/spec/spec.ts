@@ -27,15 +27,7 @@ export type CommandFlag =
 
 /** Key access flags reported by COMMAND GETKEYSANDFLAGS. */
 export type KeyFlag =
-  | 'RO'
-  | 'RW'
-  | 'OW'
-  | 'RM'
-  | 'ACCESS'
-  | 'UPDATE'
-  | 'INSERT'
-  | 'DELETE'
-  | 'NOT_KEY';
+  'RO' | 'RW' | 'OW' | 'RM' | 'ACCESS' | 'UPDATE' | 'INSERT' | 'DELETE' | 'NOT_KEY';
 
 export type CommandGroup =
   | 'bitmap'

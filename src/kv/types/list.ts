@@ -49,7 +49,7 @@ export class List {
     const { length } = this;
     const total = Math.min(length, maxScanned);
     const matches: number[] = [];
-    for (let scanned = 0; scanned < total && matches.length < maxMatches; ) {
+    for (let scanned = 0; scanned < total && matches.length < maxMatches;) {
       const size = Math.min(Math.max(scanned, MIN_WINDOW), MAX_WINDOW, total - scanned);
       const start = from === 'LEFT' ? scanned : length - scanned - size;
       const found = this.key.indexesOf(value, start, start + size);
@@ -101,7 +101,7 @@ export class List {
   /** Removes elements by distinct indexes. Deletes the key if none remain. */
   remove(indexes: readonly number[]): void {
     const descending = indexes.toSorted((a, b) => b - a);
-    for (let i = 0; i < descending.length; ) {
+    for (let i = 0; i < descending.length;) {
       // A run of adjacent elements takes one edit.
       const end = (descending[i++] as number) + 1;
       let start = end - 1;

@@ -77,7 +77,7 @@ function drawDistinct(
   const drawn: Element[] = [];
   // Only an expired member is drawn again. A page that a coordinator has yet to fetch appears empty,
   // and drawing again for it would make the coordinator fetch the whole collection.
-  for (let i = 0, draws = size; i < Math.min(draws, memberCount); ) {
+  for (let i = 0, draws = size; i < Math.min(draws, memberCount);) {
     const expired = draws - size;
     if (
       expired > MAX_EXPIRED_SHARE * memberCount &&

@@ -227,7 +227,7 @@ export function intersection(keys: readonly Key[], limit = Infinity): Element[] 
   const count = memberCount(smallest);
   const maxBatch = Math.min(MAX_BATCH_MEMBERS, (MAX_BATCH_BYTES * count) / smallest.elementBytes);
   const found: Element[] = [];
-  for (let start = 0; start < count && found.length < limit; ) {
+  for (let start = 0; start < count && found.length < limit;) {
     // With a limit, the first batch has only that many members, and the batches then double.
     const end = Math.min(count, start + Math.ceil(Math.min(Math.max(limit, start), maxBatch)));
     let batch = operandElements(smallest, start, end);

@@ -72,7 +72,7 @@ function trimAcknowledged(stream: Stream, candidateCount: number, maxCount: numb
   for (const { lastDeliveredId } of groups)
     end = Math.min(end, stream.length - stream.countAbove(lastDeliveredId));
   let removed = 0;
-  for (let index = 0; index < end && removed < maxCount; ) {
+  for (let index = 0; index < end && removed < maxCount;) {
     const id = stream.idAt(index);
     const holder = groups.find((group) => group.pendingEntry(id) !== null);
     if (holder !== undefined) {

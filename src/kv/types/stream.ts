@@ -69,7 +69,7 @@ function encodeFields(fields: readonly Uint8Array[]): Buffer {
 export function decodeFields(value: Uint8Array, txn?: Txn): Uint8Array[] {
   const bytes = asBuffer(value);
   const fields: Uint8Array[] = [];
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     txn?.charge(FIELD_STEPS);
     const start = offset + LENGTH_BYTES;
     offset = start + bytes.readUInt32BE(offset);
@@ -86,7 +86,7 @@ function packEntry({ name, value }: ElementView, out: ReplyPacker): void {
   out.array(2);
   out.text(idText(asBuffer(name.bytes), name.end - ID_BYTES));
   out.array(fieldCount);
-  for (let at = value.start; at < value.end; ) {
+  for (let at = value.start; at < value.end;) {
     const start = at + LENGTH_BYTES;
     at = start + bytes.readUInt32BE(at);
     out.bulk(bytes, start, at);

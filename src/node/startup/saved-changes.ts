@@ -59,7 +59,7 @@ async function* readFrames(files: LogFs, path: string): AsyncGenerator<Buffer, v
   const fd = await files.open(path, 'read');
   try {
     const header = Buffer.alloc(FRAME_HEADER_BYTES);
-    for (let position = 0, checksum = 0; position < size; ) {
+    for (let position = 0, checksum = 0; position < size;) {
       await readAll(files, fd, header, position);
       position += FRAME_HEADER_BYTES;
       const length = header.readUInt32BE(0);

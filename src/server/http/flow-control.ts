@@ -341,7 +341,7 @@ const costMs = (bytes: number): number => bytes / 4096;
 function takeCompleteBody({ raw, socket, server, routeOptions }: FastifyRequest): Buffer | null {
   const size = raw.readableLength;
   if (!raw.complete || raw.destroyed || size > routeOptions.bodyLimit) return null;
-  // Without a size, Node.js 26 returns only the first buffered chunk.
+  // Without a size, `read` returns only the first buffered chunk.
   return size > 0 && server.connections.reserve(socket, size) ? raw.read(size) : null;
 }
 

@@ -81,7 +81,7 @@ function readLiveTables(path: string): ReadonlySet<number> | null {
   const fd = openSync(path, 'r');
   try {
     const { size } = fstatSync(fd);
-    for (let end = 0; end < size && parser.liveTables !== null; ) {
+    for (let end = 0; end < size && parser.liveTables !== null;) {
       const length = Math.min(buffer.length, size - parser.offset);
       if (readSync(fd, buffer, 0, length, parser.offset) < length) return null;
       end = parser.offset + length;

@@ -115,7 +115,7 @@ export async function* readPages(
 ): AsyncGenerator<StorePage> {
   const iterator = source.iterate(range);
   try {
-    for (let remaining = limit; remaining > 0; ) {
+    for (let remaining = limit; remaining > 0;) {
       const page = await iterator.next(Math.min(remaining, pageSize));
       if (page.length === 0) return;
       remaining -= page.length;

@@ -61,7 +61,7 @@ export async function scrubReplica(
   const throttle = createThrottle(context.clock, options);
   const result = { group, buckets: 0, records: 0, bytes: 0, problem: null as string | null };
   const { first, last } = options.buckets ?? { first: 0, last: BUCKETS - 1 };
-  for (let next = first; next <= last && result.problem === null && !options.stopped?.(); ) {
+  for (let next = first; next <= last && result.problem === null && !options.stopped?.();) {
     const snapshot = context.pacer.snapshot();
     const verifier = new RecordVerifier();
     let range: BucketRange = { first: next, last: next };

@@ -125,7 +125,7 @@ export function replaceCells(cells: string, start: number, end: number, inserted
 
 export function countCells(cells: string): number {
   let count = 0;
-  for (const cell = new CellCursor(cells); cell.next(); ) count++;
+  for (const cell = new CellCursor(cells); cell.next();) count++;
   return count;
 }
 

@@ -191,7 +191,7 @@ export function childRef(cell: CellCursor): PageRef {
 /** An inner page's children, or a leaf's tails and out-of-line values. */
 export function references(page: Page): PageRef[] {
   const refs: PageRef[] = [];
-  for (const cell = new CellCursor(page.kind === 'value' ? '' : page.cells); cell.next(); ) {
+  for (const cell = new CellCursor(page.kind === 'value' ? '' : page.cells); cell.next();) {
     if (page.kind === 'inner') refs.push(childRef(cell));
     else {
       if (cell.isTruncated) refs.push(tailRef(cell));

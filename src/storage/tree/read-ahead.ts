@@ -28,7 +28,7 @@ export function visitRange(
 ): void {
   if (page === null || page.kind === 'value') return;
   let rank = 0;
-  for (const cell = new CellCursor(page.cells); rank < end && cell.next(); ) {
+  for (const cell = new CellCursor(page.cells); rank < end && cell.next();) {
     const first = rank;
     rank += page.kind === 'inner' ? childCount(cell) : 1;
     if (rank <= start) continue;
@@ -175,7 +175,7 @@ class Subtree {
 
 function childrenOf(cells: string): Subtree[] {
   const children: Subtree[] = [];
-  for (const cell = new CellCursor(cells); cell.next(); )
+  for (const cell = new CellCursor(cells); cell.next();)
     children.push(new Subtree({ cells, offset: cell.start }, childCount(cell)));
   return children;
 }

@@ -809,7 +809,7 @@ export class Tree {
     while (cell.next()) maxValueBytes = Math.max(maxValueBytes, cell.valueBytes);
     if (this.#isOutOfLine({ length: maxValueBytes })) {
       // The cells come from a tree with larger pages.
-      for (cell.end = 0; cell.next(); )
+      for (cell.end = 0; cell.next();)
         this.#editLeaf(this.#count, 0, { name: cell.name, value: this.#value(cell) });
       return;
     }

@@ -369,7 +369,7 @@ class SegmentPreallocator {
     const fd = await this.#retryWhileDiskFull(() => this.#open('fill'));
     if (fd === null) return false;
     try {
-      for (let offset = 0; offset < this.#size && !this.#canceled; ) {
+      for (let offset = 0; offset < this.#size && !this.#canceled;) {
         const length = Math.min(this.#isNeeded ? ZEROS.length : CHUNK_BYTES, this.#size - offset);
         // Sync each chunk separately, because one large sync would stall frame syncs.
         const zeros = ZEROS.subarray(0, length);

@@ -103,7 +103,7 @@ export async function reshardUntil(
 async function execute(admin: Admin, next: Reshard, signal: AbortSignal): Promise<boolean> {
   if (next.kind === 'transfer') return admin.transferLeader(next.shard, next.to).then(() => true);
   let job = await admin.startJob(next);
-  for (let deadline = Infinity; !isFinished(job); ) {
+  for (let deadline = Infinity; !isFinished(job);) {
     if (signal.aborted) deadline = Math.min(deadline, performance.now() + STOP_TIMEOUT_MS);
     if (performance.now() > deadline) return (await admin.cancelJob(job.id)).state === 'done';
     // The queried node may have been killed; the job continues regardless.

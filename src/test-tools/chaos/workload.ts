@@ -31,7 +31,7 @@ export class Workload {
   async run(opsPerSecond: number, signal: AbortSignal): Promise<void> {
     const intervalMs = (1000 * this.#clients.length) / opsPerSecond;
     const runClient = async (client: number): Promise<void> => {
-      for (let nextAt = performance.now() + (1000 * client) / opsPerSecond; ; ) {
+      for (let nextAt = performance.now() + (1000 * client) / opsPerSecond; ;) {
         await sleepUnlessAborted(nextAt - performance.now(), signal);
         if (signal.aborted) return;
         const isOk = await this.#execute(client, this.#generator.next());

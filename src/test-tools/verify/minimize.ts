@@ -87,7 +87,7 @@ export function minimize(history: readonly Transition[], at: number): Transition
   let size = Math.max(1, Math.floor(subset.length / 2));
   for (;;) {
     let hasShrunk = false;
-    for (let begin = 0; begin < subset.length; ) {
+    for (let begin = 0; begin < subset.length;) {
       const without = [...subset.slice(0, begin), ...subset.slice(begin + size)];
       if (without.length > 0 && isCounterexample(without)) {
         subset = without;

@@ -263,7 +263,7 @@ export class KeySearch {
     let { lastClass, chainLength } = arrival;
     let candidates: number[] = [];
     let bound = 0;
-    for (let progressed = true; progressed; ) {
+    for (let progressed = true; progressed;) {
       progressed = false;
       if (this.#next[end] === end) return 'done';
       bound = this.#firstReturn();

@@ -35,7 +35,7 @@ async function readOutline(archive: Archive, chain: number): Promise<ChainOutlin
   const start = await archive.readSegment(chain, 0).catch(toDamage);
   const first = start instanceof RkvError ? null : start.header;
   let endDamage: RkvError | null = null;
-  for (let sequence = files.segments - 1; sequence >= 0; ) {
+  for (let sequence = files.segments - 1; sequence >= 0;) {
     const segment = await archive.readSegment(chain, sequence).catch(toDamage);
     if (!(segment instanceof RkvError)) return { files, first, tail: segment, endDamage };
     endDamage = segment;

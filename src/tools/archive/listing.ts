@@ -76,7 +76,7 @@ async function summarize(archive: Archive, { files, first, tail }: ChainOutline)
   const end = Math.min(firstMissing ?? segments - 1, (known?.goodSegments ?? Infinity) - 1);
   /** Oldest first. */
   let headers: SegmentHeader[] = [];
-  for (let sequence = fullBytes === null ? -1 : end; sequence >= 0; ) {
+  for (let sequence = fullBytes === null ? -1 : end; sequence >= 0;) {
     const segment =
       sequence === tail?.header.sequence
         ? tail

@@ -12,8 +12,7 @@ interface SpoolFile {
 }
 
 type Contents =
-  | Buffer
-  | { readonly file: SpoolFile; readonly offset: number; readonly length: number };
+  Buffer | { readonly file: SpoolFile; readonly offset: number; readonly length: number };
 
 /** The spool is divided into about this many files, so that its space is freed as it drains. */
 const FILES = 16;
@@ -91,7 +90,7 @@ export class SegmentSpool<Label> {
     const { handle, length: offset } = file;
     file.items++;
     try {
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += (await handle.write(bytes, done, bytes.length - done, offset + done)).bytesWritten;
     } catch (thrown) {
       await this.#release(file);

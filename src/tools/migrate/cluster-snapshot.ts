@@ -74,7 +74,7 @@ class OpenKey {
   *#elements(): Generator<Element> {
     yield* this.#first.elements;
     if (this.#rest === null) return;
-    for (const reader = new RdbReader(this.#rest); !reader.ended; )
+    for (const reader = new RdbReader(this.#rest); !reader.ended;)
       yield* must(decodeChunk(reader.string()).keys[0], 'a continued key').elements;
   }
 }
@@ -189,7 +189,7 @@ export async function* spoolOnStall(
     const file = await spooled;
     if (file === undefined) continue;
     try {
-      for (const reader = new RdbReader(file); !reader.ended; ) yield reader.string();
+      for (const reader = new RdbReader(file); !reader.ended;) yield reader.string();
     } finally {
       file.close();
     }

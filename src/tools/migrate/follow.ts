@@ -876,7 +876,7 @@ export class Follower {
     const errors: unknown[] = [];
     this.#phase = 'following';
     this.#maxLagMs = start.maxLagMs;
-    for (let nextIndexCopyAt = 0; ; ) {
+    for (let nextIndexCopyAt = 0; ;) {
       signal.throwIfAborted();
       const areIndexesDue =
         this.#session.checkpoint.indexes?.areStale && performance.now() >= nextIndexCopyAt;

@@ -344,7 +344,7 @@ const toItems = (record: KeyRecord) => valueType(record.type).toRdb(record);
 function toValue(last: KeyRecord, earlierParts: SeekableFile | null): RdbValue {
   const lastItems = toItems(last);
   function* readAll(parts: SeekableFile) {
-    for (const reader = new RdbReader(parts); !reader.ended; )
+    for (const reader = new RdbReader(parts); !reader.ended;)
       yield* toItems(JSON.parse(reader.string().toString()));
     yield* lastItems;
   }

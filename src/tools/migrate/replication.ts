@@ -160,7 +160,7 @@ export async function* readBacklog(master: RedisMaster, start: Position) {
   try {
     const [kind] = await socket.handshake(start.replicationId, start.offset);
     if (kind !== '+CONTINUE') throw gone;
-    for (let { offset } = start; offset < end; ) {
+    for (let { offset } = start; offset < end;) {
       const bytes = await socket.read(end - offset);
       offset += bytes.length;
       yield bytes;

@@ -61,7 +61,7 @@ export class SeekableFile implements ByteSource {
   subarray(start: number, end: number): Buffer {
     this.#flush();
     const bytes = Buffer.allocUnsafe(Math.min(end, this.length) - start);
-    for (let offset = 0; offset < bytes.length; ) {
+    for (let offset = 0; offset < bytes.length;) {
       const count = this.#attempt('read', () =>
         readSync(this.#fd, bytes, offset, bytes.length - offset, start + offset),
       );

@@ -337,7 +337,7 @@ export async function verifyImport(
     }
     const changing = mismatches.map(({ key }) => key);
     for (let attempt = 0; attempt < WATCH_ATTEMPTS; attempt++)
-      for (const queue = changing.splice(0); queue.length > 0 && !result.truncated; )
+      for (const queue = changing.splice(0); queue.length > 0 && !result.truncated;)
         changing.push(...(await compareWatched(pair, queue.splice(0, WATCH_CONNECTIONS))));
     result.changing += changing.length;
     for (const key of changing.slice(0, MAX_CHANGING_KEYS_LISTED - result.changingKeys.length))

@@ -163,7 +163,7 @@ export class Replay {
       }
     }
     // A merge waits for its source, which another group's split may have yet to create.
-    for (let hasAdvanced = true; hasAdvanced; ) {
+    for (let hasAdvanced = true; hasAdvanced;) {
       hasAdvanced = false;
       for (const copy of this.copies.values()) {
         const before = copy.descriptor.applied.index;

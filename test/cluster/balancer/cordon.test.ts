@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { ClusterView } from '../../../src/cluster/balancer/cluster-view.js';
 import { nextMerges } from '../../../src/cluster/balancer/merges.js';
@@ -20,9 +20,9 @@ const cordon = (view: ClusterView, node: number): ClusterView => ({
   metadata: { ...view.metadata, cordonedNodes: [node] },
 });
 
-it('gives a cordoned node no leader or replica, and takes no replica from it', () => {
+it('gives a cordoned node no leader or replica, and takes no replica from it', async () => {
   const size = { minLength: 2, maxLength: 6 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyNode, size), fc.array(anyShard, size), (nodes, shards) => {
       for (const step of planAll(cordon(buildView(nodes, shards), 1))) {
         expect(step).not.toMatchObject({ to: 1 });

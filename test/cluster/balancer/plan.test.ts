@@ -1,5 +1,5 @@
 /** From any starting state, the planner terminates and only takes valid steps. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { balancerRequestId, type ClusterView } from '../../../src/cluster/balancer/cluster-view.js';
 import { nextPlacementSteps, nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
@@ -77,8 +77,8 @@ function expectValidSteps(view: ClusterView): void {
 }
 
 describe('any plan', () => {
-  it('terminates, never revisits a state, and never puts two replicas of a shard on one node', () => {
-    fc.assert(
+  it('terminates, never revisits a state, and never puts two replicas of a shard on one node', async () => {
+    await fc.assert(
       fc.property(anyView, (start) => {
         const seen = new Set([placementKey(start)]);
         let current = start;
@@ -97,8 +97,8 @@ describe('any plan', () => {
     );
   });
 
-  it('never worsens zone spread or replica counts', () => {
-    fc.assert(
+  it('never worsens zone spread or replica counts', async () => {
+    await fc.assert(
       fc.property(anyView, (start) => {
         const cost = (view: ClusterView): readonly number[] => [
           votersOnLostNodes(view),
@@ -123,12 +123,12 @@ describe('any plan', () => {
     );
   });
 
-  it('evens out replica counts to within one when unconstrained', () => {
+  it('evens out replica counts to within one when unconstrained', async () => {
     const shards = fc.array(
       anyShard.map((shard) => ({ ...shard, nodeIndexes: [0, 1, 2], bytes: 0, load: 0 })),
       { minLength: 1, maxLength: 20 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 3, max: 9 }), shards, (nodes, specs) => {
         const start = buildView(Array(nodes).fill(HEALTHY_NODE), specs);
         let current = start;

@@ -104,7 +104,7 @@ function settle(start: ClusterView, workload: Workload = {}) {
   const noise = () => 0.97 + prng.below(61) / 1000;
   const steps: BalanceStep[] = [];
   let current = measure(start, workload, noise);
-  for (let quietRounds = 0; quietRounds < 10; ) {
+  for (let quietRounds = 0; quietRounds < 10;) {
     const next = nextSteps(current.view);
     quietRounds = next.length === 0 ? quietRounds + 1 : 0;
     steps.push(...next);

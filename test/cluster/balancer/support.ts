@@ -1,5 +1,5 @@
 /** Generators of random cluster views, and balance metrics that are independent of the planner. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type {
   ClusterView,
   NodeView,

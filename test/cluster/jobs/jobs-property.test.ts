@@ -3,7 +3,7 @@
  * the end every job has finished, no change is pending, every bucket has one owner, and every shard
  * is fully replicated on nodes that are not drained.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { advanceJobs } from '../../../src/cluster/jobs/job-lifecycle.js';
 import {
@@ -119,8 +119,8 @@ let disks = 0;
 const lostNode = ({ nodes }: ClusterMetadata) =>
   nodes.find(({ lifecycle }) => lifecycle === 'lost');
 
-it('all jobs finish, however far the shard leaders lag', () => {
-  fc.assert(
+it('all jobs finish, however far the shard leaders lag', async () => {
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 60, size: 'max' }), (events) => {
       let metadata = newMetadata(5);
       const leaders = new ModelLeaders(metadata);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { ClusterMetadata, JobPlan } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
@@ -27,9 +27,9 @@ it('numbers the shards in slot order', () => {
   expect(done.jobs).toMatchObject([{ state: 'done', shards: [1, 2, 3, 4] }]);
 });
 
-it('makes any layout even, and changes nothing when repeated', () => {
+it('makes any layout even, and changes nothing when repeated', async () => {
   const boundaries = fc.uniqueArray(fc.integer({ min: 1, max: 84 }), { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 3 }), boundaries, fc.nat(4), (shards, points, more) => {
       const splits = points.sort((a, b) => b - a).map((at) => splitAt(at));
       const before = run(newMetadata(5, shards), ...splits);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_MERGE_ATTEMPTS } from '../../../src/cluster/jobs/merges.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
@@ -145,7 +145,7 @@ describe('canceling a merge', () => {
 });
 
 /** A leader may act on arbitrarily stale metadata and repeat earlier proposals. */
-it('leaders with stale metadata never perform an uncommitted merge', () => {
+it('leaders with stale metadata never perform an uncommitted merge', async () => {
   const eventOfKind = <Kind extends string>(kind: Kind, ago: number) =>
     fc.record({ do: fc.constant(kind), id: fc.integer({ min: 1, max: 4 }), ago: fc.nat(ago) });
   const event = fc.oneof(
@@ -155,7 +155,7 @@ it('leaders with stale metadata never perform an uncommitted merge', () => {
     { weight: 1, arbitrary: eventOfKind('abort', 0) },
     { weight: 1, arbitrary: eventOfKind('start', 3) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 120, size: 'max' }), (events) => {
       const past: ClusterMetadata[] = [newMetadata()];
       const proposed: MetaCommand[] = [];

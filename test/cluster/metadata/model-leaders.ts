@@ -148,7 +148,7 @@ export class ModelLeaders {
   /** Steps and reports all shards until the metadata stops changing. */
   converge(metadata: ClusterMetadata, apply = applyMetaCommand): ClusterMetadata {
     let current = metadata;
-    for (let before: ClusterMetadata | null = null; before !== current; ) {
+    for (let before: ClusterMetadata | null = null; before !== current;) {
       before = current;
       current = this.round(current, apply);
     }

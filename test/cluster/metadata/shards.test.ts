@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type {
   ClusterMetadata,
@@ -89,9 +89,9 @@ function owners(metadata: ClusterMetadata): number[] {
 }
 
 describe('reports in any order, late and repeated', () => {
-  it('never give a bucket two owners, and converge once the current shards have reported', () => {
+  it('never give a bucket two owners, and converge once the current shards have reported', async () => {
     const steps = fc.array(fc.tuple(fc.nat(50), fc.nat(500)), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.array(fc.nat(1000), { maxLength: 60 }), (changes, order) => {
         const { reports, alive } = history(changes);
         let metadata = newMetadata();

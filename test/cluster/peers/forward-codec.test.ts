@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import {
@@ -99,8 +99,8 @@ const relayed = forward.map(
 );
 
 describe('forward codec', () => {
-  it('round-trips requests', () => {
-    fc.assert(
+  it('round-trips requests', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(forward, relayed),
         fc.integer({ min: 0, max: 100_000 }),
@@ -163,13 +163,13 @@ describe('forward codec', () => {
     ['request', decodeForward, []],
     ['operation', decodeForward, [...WRITE_HEADER, OPERATION_TAG]],
     ['response', decodeForwardResponse, []],
-  ])('throws only decoding errors on a random %s', (_, decode, header) => {
+  ])('throws only decoding errors on a random %s', async (_, decode, header) => {
     // Small bytes are often valid tags and lengths, so that decoding gets further.
     const garbage = fc.oneof(
       fc.uint8Array({ maxLength: 60 }),
       fc.uint8Array({ maxLength: 60, max: 25 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(garbage, (body) => {
         try {
           decode(Uint8Array.of(...header, ...body));

@@ -2,7 +2,7 @@
  * A command with many members works in name order. Its model is the same command, sent once for each
  * member in the given order.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { command, longBudget, MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
@@ -102,7 +102,7 @@ const members = fc.oneof(
   member.map((first) => ALL.slice(first - 1, first + 40)),
 );
 
-it.each(Object.entries(TYPES))('writes to a %s as if member by member', (_, type) => {
+it.each(Object.entries(TYPES))('writes to a %s as if member by member', async (_, type) => {
   const steps = fc.array(fc.tuple(fc.constantFrom(...type.writes), members), { maxLength: 8 });
   const property = fc.property(fc.constantFrom(64, 1024), steps, (pageBytes, steps) => {
     const [batched, model] = [new MemoryKeyspace(pageBytes), new MemoryKeyspace(pageBytes)];
@@ -116,7 +116,7 @@ it.each(Object.entries(TYPES))('writes to a %s as if member by member', (_, type
       for (const each of [batched, model]) each.advance(10);
     }
   });
-  fc.assert(property, { numRuns: 15 });
+  await fc.assert(property, { numRuns: 15 });
 });
 
 it('rolls back a command that fails after it has written some of its members', () => {

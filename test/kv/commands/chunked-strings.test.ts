@@ -1,6 +1,6 @@
 /** Strings that are stored in chunks because they were patched, compared with a plain buffer. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_PATCHED_STRING_BYTES } from '../../../src/api/limits.js';
 import { OVER_BUDGET } from '../../../src/kv/handler/budget.js';
@@ -118,12 +118,12 @@ function expectReads(keyspace: MemoryKeyspace, value: Buffer, first: number, las
   }
 }
 
-it('behaves like a plain buffer', () => {
+it('behaves like a plain buffer', async () => {
   const steps = fc.array(fc.tuple(write, bitOffset, fc.nat(30_000)), {
     minLength: 4,
     maxLength: 8,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(offset, steps, (length, sequence) => {
       const keyspace = new MemoryKeyspace();
       let model: Buffer = Buffer.alloc(length + 1, 'initial');

@@ -1,6 +1,6 @@
 /** DUMP and RESTORE. Dumps are exchanged with a real Redis in the differential test. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import { isErrorReply } from '../../../src/api/reply.js';
@@ -153,7 +153,7 @@ const anyHash = fc.uniqueArray(anyField, {
 });
 
 describe('dumps', () => {
-  it('round-trip and detect corruption', () => {
+  it('round-trip and detect corruption', async () => {
     expect(crc64(bytes('123456789'))).toBe(0xe9c6d914c4b8d9can);
     const dumps = fc.oneof(
       fc
@@ -166,7 +166,7 @@ describe('dumps', () => {
         ),
       anyHash.map((fields) => [dumpHash(fields), { kind: 'hash', fields: plain(fields) }] as const),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(dumps, fc.nat(), fc.integer({ min: 1, max: 255 }), ([dumped, found], at, by) => {
         expect(normalize(restoreValue(dumped))).toEqual(found);
         const broken = Buffer.from(dumped);
@@ -177,7 +177,7 @@ describe('dumps', () => {
     );
   });
 
-  it('with a valid checksum and arbitrary contents are decoded or rejected', () => {
+  it('with a valid checksum and arbitrary contents are decoded or rejected', async () => {
     const form = fc.constantFrom(0, 1, 4, 9, 13, 16, 24, 25, 255);
     const cut = anyHash.chain((fields) =>
       fc.tuple(fc.nat(), fc.uint8Array({ maxLength: 6 })).map(([at, noise]) => {
@@ -189,7 +189,7 @@ describe('dumps', () => {
     const noise = fc
       .tuple(form, fc.uint8Array({ maxLength: 40 }))
       .map(([first, rest]) => Buffer.concat([Buffer.of(first), rest]));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(cut, noise), fc.constantFrom(9, 10, 12, 13), (body, version) => {
         const reply = new MemoryKeyspace().run('restore', 'k', 0, withFooter(body, version));
         expect(reply).toMatch(/^(OK|-ERR Bad data format)$/);

@@ -2,7 +2,7 @@
  * HyperLogLog commands. test/redis/commands/differential.test.ts compares them with Redis.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeRegisters,
@@ -35,10 +35,10 @@ describe('hyperloglog', () => {
     expect(await driver.read('pfcount', '{k}s')).toBe('CORRUPT_HLL');
   });
 
-  it('preserves registers across sparse and dense updates', () => {
+  it('preserves registers across sparse and dense updates', async () => {
     const change = fc.tuple(fc.integer({ min: 0, max: 16383 }), fc.integer({ min: 1, max: 51 }));
     const near = fc.tuple(fc.integer({ min: 100, max: 120 }), fc.integer({ min: 1, max: 3 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(near, change), { maxLength: 200 }), (changes) => {
         const expected = new Uint8Array(16_384);
         let value = emptyHyperLogLog();

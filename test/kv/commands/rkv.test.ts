@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import { replyOf } from '../../../src/api/reply.js';
@@ -158,7 +158,7 @@ describe('commands', () => {
   it('reports 64-bit overflow and leaves the value unchanged', async () => {
     const edge = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
     await fc.assert(
-      fc.asyncProperty(edge, edge, async (start, by) => {
+      fc.property(edge, edge, async (start, by) => {
         const driver = await Driver.open();
         await driver.write('set', 'n', String(start));
         const sum = start + by;

@@ -1,5 +1,5 @@
 /** x86 long double emulation. The differential tests compare INCRBYFLOAT with Redis. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   addLongDoubles,
@@ -68,8 +68,8 @@ describe('long doubles', () => {
     expect(add('1.5', '-1.5')).toBe('0');
   });
 
-  it('print integers of 64 bits exactly', () => {
-    fc.assert(
+  it('print integers of 64 bits exactly', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n }), (value) => {
         expect(show(String(value))).toBe(String(value));
       }),

@@ -1,5 +1,5 @@
 /** Generators of valid entry payloads and replies. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Reply } from '../../../src/api/reply.js';
 import type { RequestId } from '../../../src/api/request.js';
 import type { EpochMs } from '../../../src/common/time.js';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_REPLY_DEPTH, type Reply } from '../../../src/api/reply.js';
 import { RkvError } from '../../../src/common/errors.js';
@@ -52,8 +52,8 @@ const setBatch = (sequence: number): EntryPayload => ({
 });
 
 describe('entry codec', () => {
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(payload, (value) => {
         expect(plain(decodeEntry(encodeEntry(value)))).toEqual(plain(value));
       }),
@@ -61,8 +61,8 @@ describe('entry codec', () => {
     );
   });
 
-  it('rejects truncated input and trailing bytes', () => {
-    fc.assert(
+  it('rejects truncated input and trailing bytes', async () => {
+    await fc.assert(
       fc.property(payload, (value) => {
         const bytes = encodeEntry(value);
         for (let length = 0; length < bytes.length; length++) {
@@ -75,8 +75,8 @@ describe('entry codec', () => {
     );
   });
 
-  it('throws only decoding errors on random input', () => {
-    fc.assert(
+  it('throws only decoding errors on random input', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.integer({ min: 0, max: 12 }), (tail, kind) =>
         allowDecodeErrors(() => decodeEntry(Buffer.concat([Buffer.of(ENTRY_VERSION, kind), tail]))),
       ),
@@ -118,8 +118,8 @@ describe('entry codec', () => {
     expect(plain(decoded)).toEqual(plain(setBatch(7)));
   });
 
-  it('never exceeds the estimated size of a batch', () => {
-    fc.assert(
+  it('never exceeds the estimated size of a batch', async () => {
+    await fc.assert(
       fc.property(batch(['s'.repeat(16)]), (value) => {
         const bytes = encodeEntry({ kind: 'writes', timestamp: 0 as EpochMs, batches: [value] });
         expect(bytes.length).toBeLessThanOrEqual(batchBytes(value));
@@ -140,8 +140,8 @@ describe('entry codec', () => {
 });
 
 describe('reply codec', () => {
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(reply, (value) => {
         expect(plain(decodeReply(encodeReply(value)))).toEqual(plain(value));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { doubleReply, MAX_REPLY_DEPTH, type Reply } from '../../../src/api/reply.js';
 import { ByteReader, ByteWriter } from '../../../src/common/byte-codec.js';
@@ -12,7 +12,7 @@ function encode(value: unknown): Buffer {
 
 const roundTrip = (value: unknown): unknown => readValue(new ByteReader(encode(value)));
 
-it('round-trips plain data', () => {
+it('round-trips plain data', async () => {
   const scalar = fc.oneof(
     fc.constant(null),
     fc.boolean(),
@@ -24,7 +24,7 @@ it('round-trips plain data', () => {
   const objectOf = (field: fc.Arbitrary<unknown>) =>
     fc.dictionary(fc.constantFrom('a', 'b', 'kind'), field, { noNullPrototype: true });
   const value = objectOf(fc.oneof(scalar, fc.array(objectOf(fc.oneof(scalar, objectOf(scalar))))));
-  fc.assert(fc.property(value, (sent) => void expect(roundTrip(sent)).toEqual(sent)));
+  await fc.assert(fc.property(value, (sent) => void expect(roundTrip(sent)).toEqual(sent)));
 });
 
 it('writes field names once per message', () => {

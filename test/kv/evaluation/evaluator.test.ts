@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
@@ -34,47 +34,43 @@ it('matches an in-memory keyspace, however apply, flushes and crashes interleave
     syncReadBudgetMs: fc.constantFrom(0, 1000),
   });
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { minLength: 10, maxLength: 40 }),
-      caches,
-      async (steps, node) => {
-        const [proposedModel, appliedModel] = [new MemoryKeyspace(), new MemoryKeyspace()];
-        const leader = await Driver.open({ node, time: proposedModel.now });
-        let follower = await Driver.open({ node });
-        const log: EntryPayload[] = [];
-        const commits: (() => Promise<void>)[] = [];
-        const commitUntil = async (unapplied: number): Promise<void> => {
-          while (commits.length > unapplied) await commits.shift()?.();
-          for (const payload of log.slice(follower.next - 1)) await follower.apply(payload);
-          expect(follower.state.digest()).toBe(leader.state.digest());
-        };
-        for (const { write, read, unapplied, event } of steps) {
-          const { reply, payload, commit } = await leader.propose(write);
-          expect(reply).toBe(show(proposedModel.execute(write)));
-          commits.push(() => {
-            appliedModel.now = payload.timestamp;
-            appliedModel.execute(write);
-            log.push(payload);
-            return commit();
-          });
-          if (event === 'tick') proposedModel.now = at(++leader.time);
-          if (event === 'start flush') void leader.node.flush();
-          if (event === 'flush') await Promise.all([leader.node.flush(), follower.node.flush()]);
-          if (event === 'crash follower') follower = await follower.crash();
-          await commitUntil(unapplied);
-          expect(outcome(await leader.readRaw(read))).toBe(show(appliedModel.execute(read)));
-        }
-        await commitUntil(0);
-        for (const replica of [leader, await follower.restart()]) {
-          for (const key of KEYS)
-            expect(await replica.read('dump', key)).toBe(
-              show(appliedModel.execute(command('dump', key))),
-            );
-          expect(await replica.scrub()).toBeNull();
-          await replica.node.close();
-        }
-      },
-    ),
+    fc.property(fc.array(step, { minLength: 10, maxLength: 40 }), caches, async (steps, node) => {
+      const [proposedModel, appliedModel] = [new MemoryKeyspace(), new MemoryKeyspace()];
+      const leader = await Driver.open({ node, time: proposedModel.now });
+      let follower = await Driver.open({ node });
+      const log: EntryPayload[] = [];
+      const commits: (() => Promise<void>)[] = [];
+      const commitUntil = async (unapplied: number): Promise<void> => {
+        while (commits.length > unapplied) await commits.shift()?.();
+        for (const payload of log.slice(follower.next - 1)) await follower.apply(payload);
+        expect(follower.state.digest()).toBe(leader.state.digest());
+      };
+      for (const { write, read, unapplied, event } of steps) {
+        const { reply, payload, commit } = await leader.propose(write);
+        expect(reply).toBe(show(proposedModel.execute(write)));
+        commits.push(() => {
+          appliedModel.now = payload.timestamp;
+          appliedModel.execute(write);
+          log.push(payload);
+          return commit();
+        });
+        if (event === 'tick') proposedModel.now = at(++leader.time);
+        if (event === 'start flush') void leader.node.flush();
+        if (event === 'flush') await Promise.all([leader.node.flush(), follower.node.flush()]);
+        if (event === 'crash follower') follower = await follower.crash();
+        await commitUntil(unapplied);
+        expect(outcome(await leader.readRaw(read))).toBe(show(appliedModel.execute(read)));
+      }
+      await commitUntil(0);
+      for (const replica of [leader, await follower.restart()]) {
+        for (const key of KEYS)
+          expect(await replica.read('dump', key)).toBe(
+            show(appliedModel.execute(command('dump', key))),
+          );
+        expect(await replica.scrub()).toBeNull();
+        await replica.node.close();
+      }
+    }),
     { numRuns: 100 },
   );
 }, 120_000);

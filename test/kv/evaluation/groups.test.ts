@@ -1,6 +1,6 @@
 /** Groups of requests in one shard. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import type { Command } from '../../../src/api/request.js';
 import type { MonoMs } from '../../../src/common/time.js';
@@ -22,7 +22,7 @@ it('gives the same replies, revisions and stored data as separate requests', asy
     maxLength: 4,
   });
   await fc.assert(
-    fc.asyncProperty(groups, async (all) => {
+    fc.property(groups, async (all) => {
       const drivers = await Promise.all([Driver.open(), Driver.open(), Driver.open()]);
       const [leader, follower, model] = drivers;
       for (const [first, others] of all) {

@@ -1,8 +1,8 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { inNameOrder, inScoreOrder } from '../../../src/kv/handler/bulk.js';
 
-it('sorts like a stable comparison sort, whatever prefixes the names share', () => {
+it('sorts like a stable comparison sort, whatever prefixes the names share', async () => {
   const text = fc.string({ unit: fc.constantFrom('\0', 'a', '\xff'), maxLength: 8 });
   const names = fc.array(text, { maxLength: 300, size: 'max' });
   const property = fc.property(text, names, (prefix, suffixes) => {
@@ -10,10 +10,10 @@ it('sorts like a stable comparison sort, whatever prefixes the names share', () 
     const expected = items.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
     expect(inNameOrder({ charge: () => undefined }, items)).toEqual(expected);
   });
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });
 
-it('sorts by score like a stable comparison sort, also with ties, zeros and infinities', () => {
+it('sorts by score like a stable comparison sort, also with ties, zeros and infinities', async () => {
   const score = fc.oneof(
     fc.constantFrom(0, -0, 1, Infinity, -Infinity),
     fc.double({ noNaN: true }),
@@ -25,7 +25,7 @@ it('sorts by score like a stable comparison sort, also with ties, zeros and infi
     const sorted = inScoreOrder({ charge: () => undefined }, items, (a, b) => a.rank - b.rank);
     expect(sorted).toEqual(expected);
   });
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });
 
 it('charges for the comparisons of names that differ only after a long way', () => {

@@ -1,5 +1,5 @@
 /** The keyspace-wide commands inside a transaction. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ATOMIC_FLUSH_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import type { Command } from '../../../src/api/request.js';
@@ -28,12 +28,12 @@ const anyKey = fc
   .tuple(fc.constantFrom('a', 'b'), fc.constantFrom('', '{1}', '{2}'), fc.nat(9))
   .map((parts) => parts.join(''));
 
-it('agrees with a set of keys after any writes', () => {
+it('agrees with a set of keys after any writes', async () => {
   const writes = fc.array(fc.tuple(fc.constantFrom('set', 'del', 'get'), anyKey), { maxLength: 9 });
   const rounds = fc.array(
     fc.tuple(writes, fc.integer({ min: 1, max: 9 }), fc.constantFrom('', 'a')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyKey, { size: 'medium' }), rounds, (stored, allRounds) => {
       const txn = new BufferedTxn(filled(stored), 0);
       const call = (...tokens: Parameters<typeof command>) => plain(txn.call(command(...tokens)));
@@ -46,7 +46,7 @@ it('agrees with a set of keys after any writes', () => {
         }
         const expected = [...model].filter((key) => key.startsWith(prefix)).sort();
         const pages: string[][] = [];
-        for (let cursor = '0'; pages.length === 0 || cursor !== '0'; ) {
+        for (let cursor = '0'; pages.length === 0 || cursor !== '0';) {
           const page = call('scan', cursor, 'match', `${prefix}*`, 'count', count);
           cursor = (page as [string])[0];
           pages.push((page as [string, string[]])[1]);
@@ -88,7 +88,7 @@ describe('SCAN', () => {
       redis.call('del', page[2][#page[2]])
       return page`;
     const found: string[] = [];
-    for (let cursor = '0'; found.length === 0 || cursor !== '0'; ) {
+    for (let cursor = '0'; found.length === 0 || cursor !== '0';) {
       const [next, page] = keyspace.run('eval', script, 0, cursor) as [string, string[]];
       expect(keyspace.queries.map(({ walk }) => walk?.limit)).toEqual([11]);
       found.push(...page);
@@ -126,7 +126,7 @@ it('FLUSHDB deletes stored, new and expired keys of one database, and FLUSHALL o
   expect(exec(keyspace, ...counts)).toEqual([0, 0]);
 });
 
-it('flushes without reading keys, with the same effect as deleting each of them', () => {
+it('flushes without reading keys, with the same effect as deleting each of them', async () => {
   const key = fc.constantFrom('a', 'b', 'c');
   const step = fc.oneof(
     fc.tuple(fc.constantFrom('set', 'rpush', 'move'), key, fc.constantFrom('0', '1')),
@@ -145,7 +145,7 @@ it('flushes without reading keys, with the same effect as deleting each of them'
       database,
     })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(script, { maxLength: 4 }), { maxLength: 3 }), (transactions) => {
       const [atOnce, keyByKey] = [Infinity, ATOMIC_FLUSH_CLUSTER_VERSION - 1].map((version) => {
         const keyspace = filled(['a']);

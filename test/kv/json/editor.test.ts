@@ -1,17 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import { DOCUMENT_TOO_LARGE, JsonEditor } from '../../../src/kv/json/editor.js';
 import type { JsonNode } from '../../../src/kv/json/node.js';
-import {
-  canonical,
-  documentOf,
-  find,
-  isRecord,
-  nested,
-  plainValue,
-  referenceParse,
-} from './support.js';
+import { canonical, documentOf, find, isRecord, nested, plainValue } from './support.js';
 
 function edit(
   json: string,
@@ -39,9 +31,9 @@ function mergeModel(target: unknown, patch: unknown): unknown {
 }
 
 describe('JsonEditor', () => {
-  it('combines nested and adjacent edits', () => {
-    fc.assert(
-      fc.property(plainValue, fc.infiniteStream(fc.nat(3)), (value, choices) => {
+  it('combines nested and adjacent edits', async () => {
+    await fc.assert(
+      fc.property(plainValue, fc.iterator(fc.nat(3), { minLength: Infinity }), (value, choices) => {
         const root = documentOf(JSON.stringify(value));
         const editor = new JsonEditor(root);
         const sometimes = (): boolean => choices.next().value === 0;
@@ -72,7 +64,7 @@ describe('JsonEditor', () => {
           }
           if (node.type === 'array') return entries.map(([, element]) => element);
           if (node.type === 'object') return Object.fromEntries(entries);
-          return node.type === 'string' ? `${node.string()}\n` : referenceParse(String(node.bytes));
+          return node.type === 'string' ? `${node.string()}\n` : JSON.parse(String(node.bytes));
         };
         const expected = JSON.stringify(visit(root));
         expect(String(editor.finish())).toBe(expected);
@@ -82,8 +74,8 @@ describe('JsonEditor', () => {
     );
   });
 
-  it('merges as RFC 7396 specifies, also if the path matches twice', () => {
-    fc.assert(
+  it('merges as RFC 7396 specifies, also if the path matches twice', async () => {
+    await fc.assert(
       fc.property(plainValue, plainValue, (target, patch) => {
         const merged = merge(JSON.stringify([target]), '$[0,0]', JSON.stringify(patch));
         expect(merged).toBe(JSON.stringify([mergeModel(target, patch)]));

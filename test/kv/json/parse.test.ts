@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CommandError } from '../../../src/kv/handler/errors.js';
 import { prettyPrint, stringText } from '../../../src/kv/json/format.js';
 import { UNMETERED } from '../../../src/kv/json/node.js';
 import { parseJson } from '../../../src/kv/json/parse.js';
-import { canonical, documentOf, nested, plainValue, referenceParse } from './support.js';
+import { canonical, documentOf, nested, plainValue } from './support.js';
 
 describe('parseJson', () => {
   it.each([
@@ -64,28 +64,28 @@ describe('parseJson', () => {
     expect(() => canonical('{"a":'.repeat(100_000))).toThrow('recursion limit exceeded');
   });
 
-  it('agrees with JSON.parse on damaged input', () => {
+  it('agrees with JSON.parse on damaged input', async () => {
     const damage = fc.constantFrom('', ...'"\\,:[]{}0-+.e \n');
-    fc.assert(
+    await fc.assert(
       fc.property(plainValue, fc.nat(), fc.nat(1), damage, (value, position, removed, inserted) => {
         const characters = [...JSON.stringify(value)];
         const json = characters.toSpliced(position % characters.length, removed, inserted).join('');
         let expected: unknown;
         try {
-          expected = referenceParse(json);
+          expected = JSON.parse(json);
         } catch {
           expect(() => canonical(json)).toThrow(CommandError);
           return;
         }
-        expect(referenceParse(String(canonical(json)))).toEqual(expected);
+        expect(JSON.parse(String(canonical(json)))).toEqual(expected);
       }),
       { numRuns: 500 },
     );
   });
 
-  it('preserves every float and string', () => {
+  it('preserves every float and string', async () => {
     const float = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((n) => n !== 0);
-    fc.assert(
+    await fc.assert(
       fc.property(
         float,
         fc.string({ unit: fc.constantFrom(...'a/"\\\0\b\n\x1f\x7fé\u2028😀') }),
@@ -101,13 +101,13 @@ describe('parseJson', () => {
 });
 
 describe('prettyPrint', () => {
-  it('agrees with JSON.stringify', () => {
+  it('agrees with JSON.stringify', async () => {
     const layout = {
       indent: Buffer.from('->'),
       newline: Buffer.from('\n'),
       space: Buffer.from(' '),
     };
-    fc.assert(
+    await fc.assert(
       fc.property(plainValue, (value) => {
         const printed = prettyPrint(canonical(JSON.stringify(value)), layout, UNMETERED);
         expect(String(printed)).toBe(JSON.stringify(value, null, '->'));

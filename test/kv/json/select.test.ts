@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UNMETERED } from '../../../src/kv/json/node.js';
 import { parsePath } from '../../../src/kv/json/path.js';
@@ -91,12 +91,12 @@ describe('select', () => {
     expect(() => query('["a"]', `$[?@ =~ "${pattern}"]`)).toThrow('invalid regular expression');
   });
 
-  it('finds all descendants', () => {
+  it('finds all descendants', async () => {
     const descendants = (value: unknown): unknown[] => {
       const children = typeof value === 'object' && value !== null ? Object.values(value) : [];
       return [...children, ...children.flatMap(descendants)];
     };
-    fc.assert(
+    await fc.assert(
       fc.property(plainValue, (value) => {
         expect(`[${query(JSON.stringify(value), '$..*')}]`).toBe(
           JSON.stringify(descendants(value)),

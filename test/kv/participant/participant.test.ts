@@ -1,6 +1,6 @@
 /** One shard receives transaction steps late, twice and out of order. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import { encodeWrites, FULL_CHUNK_WEIGHT } from '../../../src/kv/entry/intent.js';
@@ -488,7 +488,7 @@ describe('a leader asserts', () => {
   it('nothing that late or repeated operations can violate', async () => {
     const OTHER = ['{b}other', 'c'];
     const late = fc.array(fc.nat(), { minLength: 20, maxLength: 40 });
-    const property = fc.asyncProperty(late, async (choices) => {
+    const property = fc.property(late, async (choices) => {
       driver = await Driver.open({ descriptor: { range: { first: 0, last: 127 } } });
       const sent: Operation[] = [];
       for (const choice of choices) {

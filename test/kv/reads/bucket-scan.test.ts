@@ -3,7 +3,7 @@
  * as state.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { replyOf, type WalkReply } from '../../../src/api/reply.js';
 import { fromByteKey } from '../../../src/common/bytes.js';
@@ -61,8 +61,8 @@ const position = (bucket: number, after: string | null = null) =>
 const names = (prefix: string, length: number) => Array.from({ length }, (_, i) => prefix + i);
 
 describe('positions and cursors', () => {
-  it('round-trip and reject invalid input', () => {
-    fc.assert(
+  it('round-trip and reject invalid input', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 255 }),
         fc.option(fc.uint8Array({ maxLength: 20 }), { nil: null }),
@@ -142,7 +142,7 @@ describe('a bucket scan', () => {
     const keys = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(keyBytes, 'x'));
     for (const key of keys) await driver.write('set', key, 1);
     const found: string[] = [];
-    for (let from: Page['next'] = position(0); from !== null; ) {
+    for (let from: Page['next'] = position(0); from !== null;) {
       const { items, next } = (await page(driver.machine, from, 'LIMIT', keys.length)) as Page;
       expect(items.length * keyBytes).toBeLessThan(2 * SCAN_LIMITS.maxBytes);
       found.push(...texts(items));
@@ -227,7 +227,7 @@ describe('a bucket scan', () => {
 
   it('misses no surviving key across deletions, restarts and splits', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uniqueArray(key, { maxLength: 60 }),
         fc.array(betweenPages, { minLength: 1, maxLength: 10 }),
         fc.integer({ min: 0, max: 254 }),
@@ -371,7 +371,7 @@ it.each([0, 5, 100])('finds a rare prefix with %i more keys in one bucket', asyn
   const scan = vi.spyOn(shard, 'scan');
   const time = { now: at(0), wallOffsetMs: 0, logTimeSynced: true, deadline: undefined };
   const found: string[] = [];
-  for (let from: Uint8Array | null = position(0); from !== null; ) {
+  for (let from: Uint8Array | null = position(0); from !== null;) {
     const request = { ...parseWalk([from]), prefix: bytes('x'), count: 3, database: 0 };
     const result = await scanBuckets(shard, request, toScanTime(shard, time));
     if (result.kind !== 'reply') throw new Error('no page');
@@ -401,7 +401,7 @@ describe('a read of several buckets', () => {
 
   async function readAll(shard: ShardState, prefix: string, count: number): Promise<string[]> {
     const found: string[] = [];
-    for (let from: Uint8Array | null = position(0); from !== null; ) {
+    for (let from: Uint8Array | null = position(0); from !== null;) {
       const { next, keys } = await readPage(shard, from, prefix, count);
       found.push(...keys);
       from = next;
@@ -415,7 +415,7 @@ describe('a read of several buckets', () => {
       .map((parts) => parts.join(''));
     const step = fc.record({ key, action: fc.nat(9) });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { maxLength: 200, size: 'max' }),
         fc.constantFrom('', 'a:', 'a:1', 'b:{other}', 'c'),
         fc.integer({ min: 1, max: 100 }),

@@ -1,6 +1,6 @@
 /** Scans page by page over the real store: every key of the range once, in byte order. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { prefixEnd } from '../../../src/api/key-range.js';
 import { replyOf, type ScanReply } from '../../../src/api/reply.js';
@@ -44,7 +44,7 @@ describe('scan', () => {
 
   it('pages through exactly the keys of its range', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(key, { maxLength: 12 }),
         fc.array(key, { maxLength: 12 }),
         scanOptions,

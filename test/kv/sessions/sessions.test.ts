@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { MAX_VALUE_BYTES, SESSION_WINDOW_MS } from '../../../src/api/limits.js';
 import type { RequestId } from '../../../src/api/request.js';
@@ -275,7 +275,7 @@ describe('sessions under retries', () => {
       crash: fc.constantFrom(false, false, false, true),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         let driver = await Driver.open();
         const replies = new Map<number, string>();
         let top = 1;

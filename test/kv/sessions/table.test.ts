@@ -1,5 +1,5 @@
 /** Memory use and eviction in the session table. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type DedupRecord,
@@ -39,13 +39,13 @@ describe('the expiry schedule', () => {
     expect(scheduledCount(table)).toBe(clients.length);
   });
 
-  it('evicts exactly what is older than the horizon', () => {
+  it('evicts exactly what is older than the horizon', async () => {
     const step = fc.record({
       name: fc.constantFrom('a', 'b', 'c'),
       what: fc.constantFrom('record', 'record', 'mark', 'horizon'),
       ahead: fc.integer({ min: 0, max: 9_999 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const table = open();
         // The model: the unordered records and watermarks that keep sessions alive.

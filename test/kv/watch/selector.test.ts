@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { fromByteKey } from '../../../src/common/bytes.js';
 import { parseSelector, SelectorIndex, toSelectorId } from '../../../src/kv/watch/selector.js';
@@ -10,8 +10,8 @@ const selectors = fc
   .record({ database: fc.nat(1), key: keys.map(fromByteKey), isPrefix: fc.boolean() })
   .map(toSelectorId);
 
-it('matches the same selectors as a linear search', () => {
-  fc.assert(
+it('matches the same selectors as a linear search', async () => {
+  await fc.assert(
     fc.property(fc.array(selectors, { minLength: 60 }), keys, (toggled, key) => {
       const index = new SelectorIndex();
       const present = new Set<string>();

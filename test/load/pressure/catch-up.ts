@@ -56,7 +56,7 @@ export async function frozenFollower({ redisPorts, httpPorts, pids }: Target) {
     process.kill(pid, 'SIGCONT');
     const [resumedAt, missed] = [performance.now(), writes];
     // Under load the lag is rarely zero, so the follower is compared with the previous poll.
-    for (let commit = Infinity; (await metric(follower, 'rkv_raft_applied_index')) < commit; ) {
+    for (let commit = Infinity; (await metric(follower, 'rkv_raft_applied_index')) < commit;) {
       assert(performance.now() - resumedAt < GIVE_UP_MS, 'the follower does not catch up');
       commit = await metric(leader, 'rkv_raft_commit_index');
       await sleep(500);

@@ -6,7 +6,7 @@ import { PROJECT } from '../../integration/support.js';
 import { canRun } from '../../support/dependencies.js';
 
 const PACKAGES =
-  'systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,libstdc++6,ca-certificates';
+  'systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,libstdc++6,libatomic1,ca-certificates';
 
 export const canBuildDebian = (): boolean => canRun('debootstrap', ['--version']);
 

@@ -67,7 +67,7 @@ async function lead(driver: Driver, commands: readonly Command[]): Promise<Entry
   for (const work of commands.map(toWork))
     queue.add({ work, requestId: null, deadline: Infinity } as PendingWrite);
   const payloads: EntryPayload[] = [];
-  for (let proposed = 0; proposed < commands.length; ) {
+  for (let proposed = 0; proposed < commands.length;) {
     queue.evaluate();
     queue.propose((payload) => ({ ok: payloads.push(payload) > 0 }) as ProposalResult);
     proposed = payloads.flatMap((payload) =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseChunks } from './support.js';
 
@@ -47,12 +47,12 @@ describe('inline requests', () => {
     for (const [line, expected] of cases) expect([line, tokens(line)]).toEqual([line, expected]);
   });
 
-  it('preserve arbitrary quoted bytes', () => {
+  it('preserve arbitrary quoted bytes', async () => {
     const token = fc
       .uint8Array({ maxLength: 10 })
       .map((some) => Buffer.from(some).toString('latin1'));
     const quoted = fc.tuple(token, fc.constantFrom(...QUOTINGS));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(quoted, { minLength: 1, maxLength: 5 }), (list) => {
         const line = list.map(([text, quote]) => quote(text)).join(' ');
         expect(tokens(line)).toEqual(list.map(([text]) => text));

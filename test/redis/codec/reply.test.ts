@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type Protocol,
@@ -96,8 +96,8 @@ const text = (write: (writer: ReplyWriter) => void, protocol: Protocol): string 
 };
 
 describe('replies', () => {
-  it('round-trip with any chunk boundaries', () => {
-    fc.assert(
+  it('round-trip with any chunk boundaries', async () => {
+    await fc.assert(
       fc.property(fc.array(anyValue, { maxLength: 6 }), fc.array(fc.nat()), (values, cuts) => {
         const resp3 = written(3, values);
         const resp2 = written(2, values);

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type RequestLimits, RequestParser } from '../../../src/redis/codec/request-parser.js';
 import { encodeCommand } from '../support/encode-command.js';
@@ -28,8 +28,8 @@ function encodeRequest(args: readonly Uint8Array[]) {
 }
 
 describe('the request parser', () => {
-  it('round-trips requests with any chunk boundaries', () => {
-    fc.assert(
+  it('round-trips requests with any chunk boundaries', async () => {
+    await fc.assert(
       fc.property(fc.array(chunk, { maxLength: 12 }), fc.array(fc.nat()), (chunks, cuts) => {
         const sent = Buffer.concat(chunks.map((item) => item.sent));
         const expected = chunks.flatMap(({ args }) => (args === null ? [] : [args]));
@@ -58,7 +58,7 @@ describe('the request parser', () => {
     }
   });
 
-  it('handles arbitrary bytes independently of chunk boundaries', () => {
+  it('handles arbitrary bytes independently of chunk boundaries', async () => {
     const noise = fc.oneof(
       fc.constantFrom(
         '*',
@@ -82,7 +82,7 @@ describe('the request parser', () => {
       maxBulkBytes: 30,
       maxRequestBytes: 60,
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(noise, { maxLength: 30 }), fc.array(fc.nat()), (parts, cuts) => {
         const sent = Buffer.from(parts.join(''), 'latin1');
         const whole = parseChunks([sent], limits);

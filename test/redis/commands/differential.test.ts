@@ -3,7 +3,7 @@
  * differences.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EXPIRY_COMMANDS } from '../../../src/kv/commands/expiry.js';
 import { KEY_COMMANDS } from '../../../src/kv/commands/keys.js';
@@ -182,7 +182,7 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
 
   it('gives the same replies for any command sequence', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
+      fc.property(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
         await redis.call([bytes('flushall')]);
         const ours = new RespDriver();
         const counted = scenario.some(([name]) => /^pf/i.test(String(name)));

@@ -3,7 +3,7 @@
  * The hashes are small, so both sides return their fields in insertion order.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HASH_COMMANDS } from '../../../src/kv/commands/hashes.js';
 import { hasRedis, Redis } from './redis.js';
@@ -113,7 +113,7 @@ describe.skipIf(!hasRedis)('hashes against a real Redis', () => {
   it('gives the same replies for any command sequence', async () => {
     const exercised = new Set<string>();
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
+      fc.property(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
         await redis.call([bytes('flushall')]);
         const ours = new RespDriver();
         for (const list of scenario) {

@@ -1,5 +1,5 @@
 /** Generators for keys, values, numbers and options, including edge cases. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** The arguments after the command name, in latin1. */
 export type Tail = fc.Arbitrary<string[]>;

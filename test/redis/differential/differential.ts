@@ -1,7 +1,7 @@
 /** Differential properties shared by the integration and soak tests. */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { freePort } from '../../../scripts/lib/free-port.js';
 import { type Sandbox, waitFor } from '../../integration/support.js';
@@ -111,7 +111,7 @@ export async function expectSameReplies(
   options: { readonly numRuns: number; readonly seed: number },
 ): Promise<void> {
   await fc.assert(
-    fc.asyncProperty(scenarios, async (scenario) => {
+    fc.property(scenarios, async (scenario) => {
       expect(await run(scenario, ours, theirs)).toEqual([]);
     }),
     options,

@@ -2,7 +2,7 @@
  * A scenario is a command sequence that runs on both rkv and Redis, sequentially or pipelined, over
  * one or two connections. The replies must match.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RESP_SPECS } from '../../../src/redis/commands/table.js';
 import { type Family, KEYS, SAME_SLOT_KEYS, sameSlotKey, type Tail, value } from './arbitraries.js';
 import { type Exchange, mismatch } from './compare.js';

@@ -1,6 +1,6 @@
 /** Ordering and grouping of one connection's pipelined commands. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { errorReply } from '../../../src/api/reply.js';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
@@ -102,7 +102,7 @@ describe('a pipeline', () => {
     'matches sequential execution in any shard completion order: %s, order per %s',
     async (port, order) => {
       await fc.assert(
-        fc.asyncProperty(fc.array(command, { maxLength: 40 }), fc.nat(), async (commands, seed) => {
+        fc.property(fc.array(command, { maxLength: 40 }), fc.nat(), async (commands, seed) => {
           const batched = await open(randomOrder(seed), { order }, port);
           const sequential = await open();
           const expected: Plain[] = [];

@@ -1,5 +1,5 @@
 /** Arbitrary raft messages, for properties of codecs and transports. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ConfState, EntryKind, Message } from '../../../src/raft/types.js';
 import type { PeerMessage } from '../../../src/rpc/transport/transport.js';
 import { groupId, logIndex, replicaId, term } from '../../../src/shard/ids.js';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { rkv } from '../../../src/rpc/codec/generated/peer.js';
 import type { HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
@@ -71,23 +71,23 @@ const anyDown: fc.Arbitrary<SnapshotSenderMessage> = fc.oneof(
   fc.record({ kind: literal('abort'), reason: text }),
 );
 
-test('round-trips snapshot stream messages', () => {
-  fc.assert(
+test('round-trips snapshot stream messages', async () => {
+  await fc.assert(
     fc.property(anyUp, (message) => {
       expect(decodeSnapshotReceiverMessage(encodeSnapshotReceiverMessage(message))).toEqual(
         message,
       );
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyDown, (message) => {
       expect(decodeSnapshotSenderMessage(encodeSnapshotSenderMessage(message))).toEqual(message);
     }),
   );
 });
 
-test('random bytes, empty messages and numbers beyond 2^53 are refused', () => {
-  fc.assert(
+test('random bytes, empty messages and numbers beyond 2^53 are refused', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (garbage) => {
       for (const decode of [decodeSnapshotReceiverMessage, decodeSnapshotSenderMessage]) {
         try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rkv } from '../../../src/rpc/codec/generated/peer.js';
 import {
@@ -46,8 +46,8 @@ const plain = (value: unknown): unknown =>
   JSON.parse(JSON.stringify(value, (_, v) => (Object.is(v, -0) ? 0 : v)));
 
 describe('round trips', () => {
-  test('every kind of raft message, appends with their bytes', () => {
-    fc.assert(
+  test('every kind of raft message, appends with their bytes', async () => {
+    await fc.assert(
       fc.property(fc.array(anyMessage, { maxLength: 6 }), fc.maxSafeNat(), (messages, acked) => {
         const frame = { messages, counted: messages.length > 0, acked };
         const back = decodeAppends(encodeAppends(frame));
@@ -58,13 +58,13 @@ describe('round trips', () => {
     );
   });
 
-  test('control envelopes with a node heartbeat and offers', () => {
+  test('control envelopes with a node heartbeat and offers', async () => {
     const frames = fc.record({
       messages: fc.array(anyMessage, { maxLength: 3 }),
       heartbeat: fc.option(NODE_HEARTBEAT),
       offers: fc.array(fc.maxSafeNat(), { maxLength: 3 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(frames, (frame) => {
         const back = decodeControl(encodeControl(frame));
         expect(plain(back)).toEqual(plain({ kind: 'frame', frame }));
@@ -72,13 +72,13 @@ describe('round trips', () => {
     );
   });
 
-  test('requests and responses', () => {
+  test('requests and responses', async () => {
     const body = fc.uint8Array({ maxLength: 30 }).map((bytes) => Buffer.from(bytes));
     const frames = fc.record({
       requests: fc.array(fc.record({ id: fc.maxSafeNat(), method: fc.nat(), body })),
       responses: fc.array(fc.record({ id: fc.maxSafeNat(), body })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(frames, (frame) => {
         const back = decodeCalls(encodeCalls(frame));
         expect(plain(back)).toEqual(plain({ kind: 'frame', frame }));
@@ -163,9 +163,9 @@ describe('validation', () => {
     }
   });
 
-  test('throws only WireError on random input', () => {
+  test('throws only WireError on random input', async () => {
     const garbage = fc.uint8Array({ maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(garbage, (bytes) => {
         for (const decode of [decodeControl, decodeAppends, decodeCalls, decodeHello]) {
           try {
@@ -188,10 +188,10 @@ describe('validation', () => {
   });
 });
 
-test('copies payloads out of the received buffer', () => {
-  const append = fc
-    .sample(anyMessage, { numRuns: 200, seed: 2 })
-    .find(({ payloads }) => payloads.some((bytes) => bytes.length > 4));
+test('copies payloads out of the received buffer', async () => {
+  const append = (await fc.sample(anyMessage, { numRuns: 200, seed: 2 })).find(({ payloads }) =>
+    payloads.some((bytes) => bytes.length > 4),
+  );
   expect(append).toBeDefined();
   const bytes = encodeAppends({ messages: [append!], counted: true, acked: 0 });
   const received = decodeAppends(bytes);
@@ -199,10 +199,10 @@ test('copies payloads out of the received buffer', () => {
   expect(received.kind === 'frame' && plain(received.frame.messages[0])).toEqual(plain(append));
 });
 
-test('does not copy a payload that makes up most of the received buffer', () => {
-  const sample = fc
-    .sample(anyMessage, { numRuns: 200, seed: 2 })
-    .find(({ payloads }) => payloads.length === 2)!;
+test('does not copy a payload that makes up most of the received buffer', async () => {
+  const sample = (await fc.sample(anyMessage, { numRuns: 200, seed: 2 })).find(
+    ({ payloads }) => payloads.length === 2,
+  )!;
   const payloads = [Buffer.alloc(100_000, 1), Buffer.alloc(20_000, 2)];
   const bytes = encodeAppends({ messages: [{ ...sample, payloads }], counted: true, acked: 0 });
   const received = decodeAppends(bytes);

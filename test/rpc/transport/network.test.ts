@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import net from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { encodeHello, encodeWelcome, type HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
 import {
@@ -317,7 +317,7 @@ describe('unauthenticated peers', () => {
       () => b.transport.close(),
     );
     const client = createPeerClient(a.transport.address, DEFAULT_TRANSPORT_LIMITS);
-    const garbage = fc.sample(fc.uint8Array({ maxLength: 300 }), 50);
+    const garbage = await fc.sample(fc.uint8Array({ maxLength: 300 }), { numRuns: 50 });
     const good = encodeHello(hello(a));
     const cuts = Array.from({ length: good.length }, (_, i) => good.subarray(0, i));
     await Promise.all(
@@ -366,7 +366,9 @@ describe('unauthenticated peers', () => {
       Buffer.from([0x2a, 0x80, 0x80, 0x80, 0x01]),
       Buffer.alloc(2 * MIB),
     ]);
-    const garbage = fc.sample(fc.uint8Array({ minLength: 1, maxLength: 200 }), 20);
+    const garbage = await fc.sample(fc.uint8Array({ minLength: 1, maxLength: 200 }), {
+      numRuns: 20,
+    });
     let opened = 0;
     let dialAttempt = 0;
     const welcome = (): Buffer => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { defaultOptions } from '../../../src/config/options.js';
 import { OPTION_SPECS } from '../../../src/config/specs.js';
@@ -28,7 +28,7 @@ const extremes = (spec: { min: number; default: number; max: number }) =>
 
 test('the default limits are consistent', () => expectConsistent(DEFAULT_TRANSPORT_LIMITS));
 
-test('every valid configuration gives consistent limits', () => {
+test('every valid configuration gives consistent limits', async () => {
   const configurations = fc
     .record({
       snapshotBytesPerSecond: extremes(OPTION_SPECS.snapshotBytesPerSecond),
@@ -36,5 +36,7 @@ test('every valid configuration gives consistent limits', () => {
     })
     .map(defaultOptions)
     .filter((options) => evaluateConstraints(options).every(({ holds }) => holds));
-  fc.assert(fc.property(configurations, (options) => expectConsistent(transportLimits(options))));
+  await fc.assert(
+    fc.property(configurations, (options) => expectConsistent(transportLimits(options))),
+  );
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Reply } from '../../../src/api/reply.js';
 import { type Command, LINEARIZABLE } from '../../../src/api/request.js';
@@ -111,10 +111,10 @@ describe('commands', () => {
     for (const line of lines) expect(app.checkRequest(parse(line))?.code, line).toBe('NOT_ALLOWED');
   });
 
-  it('never lets an allowed command declare, and so lock, other keys', () => {
+  it('never lets an allowed command declare, and so lock, other keys', async () => {
     const caller = new Caller('app', { ...GRANTS, channels: ['*'] });
     const tokens = fc.constantFrom(...'rw:1 rw:1 x 1 1 2 STORE GET STREAMS'.split(' '));
-    const samples = fc.sample(fc.array(tokens, { maxLength: 5 }), { seed: 1, numRuns: 150 });
+    const samples = await fc.sample(fc.array(tokens, { maxLength: 5 }), { seed: 1, numRuns: 150 });
     const locksOthers = (each: Command) =>
       isAllowed(caller, each) &&
       declaredKeys(toRequest(each)).some(({ database, key }) => database === 0 && key !== 'rw:1');
@@ -171,11 +171,11 @@ describe('commands', () => {
     expect(undetermined.map(({ name }) => name)).toEqual(['rkv.exec', 'rkv.once']);
   });
 
-  it('never lets an allowed command touch other keys', () => {
+  it('never lets an allowed command touch other keys', async () => {
     const tokens = fc.constantFrom(
       ...'rw:1 rw:1 rw:2 r:1 x x 0 1 2 * LEFT MIN OR STORE GET STREAMS PUT'.split(' '),
     );
-    const samples = fc.sample(fc.array(tokens, { minLength: 1, maxLength: 5 }), {
+    const samples = await fc.sample(fc.array(tokens, { minLength: 1, maxLength: 5 }), {
       seed: 1,
       numRuns: 300,
     });

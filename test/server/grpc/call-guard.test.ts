@@ -194,7 +194,7 @@ describe('before login', () => {
     socket.on('error', () => undefined).resume();
     socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
     socket.write(frame(4, 0, 0, EMPTY));
-    for (let id = -1; !socket.destroyed; ) {
+    for (let id = -1; !socket.destroyed;) {
       const frames = Array.from({ length: 5000 }, () => {
         id += 2;
         return next(id);

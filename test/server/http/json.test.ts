@@ -1,5 +1,4 @@
-import { runInThisContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatJson, parseJson } from '../../../src/server/http/json.js';
 
@@ -25,9 +24,9 @@ describe('parseJson', () => {
     expect(() => parse(`{"a:[${'1,'.repeat(40)}1],"b":1}`)).toThrow('not valid JSON');
   });
 
-  it('agrees with JSON.parse on valid and damaged documents', () => {
+  it('agrees with JSON.parse on valid and damaged documents', async () => {
     const insertions = fc.constantFrom('', ' ', '\n', ...'",:[]{}\\-.0eu');
-    fc.assert(
+    await fc.assert(
       fc.property(documents, fc.nat(), fc.nat(1), insertions, (valid, at, removed, inserted) => {
         const text = [...valid].toSpliced(at % valid.length, removed, inserted).join('');
         try {
@@ -35,16 +34,14 @@ describe('parseJson', () => {
         } catch {
           return void expect(() => parse(text)).toThrow(MALFORMED);
         }
-        // From Node.js 24 on, JSON.parse can return a wrong name for a field with an escape, if an
-        // earlier object had a backslash in its place. Valid JSON is also a JavaScript expression.
-        expect(parse(text).value).toEqual(runInThisContext(`(${text})`));
+        expect(parse(text).value).toEqual(JSON.parse(text));
       }),
       { numRuns: 2000 },
     );
   });
 
-  it('parses long strings and lists in steps', () => {
-    fc.assert(
+  it('parses long strings and lists in steps', async () => {
+    await fc.assert(
       fc.property(longStrings, (text) => {
         const { value, steps } = parse(JSON.stringify(text));
         expect(value === text && steps > 2).toBe(true);
@@ -73,8 +70,8 @@ describe('parseJson', () => {
   });
 });
 
-it('formats JSON in pieces of bounded size', () => {
-  fc.assert(
+it('formats JSON in pieces of bounded size', async () => {
+  await fc.assert(
     fc.property(documents, longStrings, (document, text) => {
       const items = [JSON.parse(document), { value: text.repeat(3) }];
       const pieces = [...formatJson({ items: items.values(), cursor: null })];

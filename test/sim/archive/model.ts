@@ -103,7 +103,7 @@ export class ReplayModel {
     for (const { index, deleteCount, element, cells = '' } of edits) {
       const inserted = element ? [{ name: element.name, value: toBuffer(element.value) }] : [];
       elements.splice(index, deleteCount, ...inserted);
-      for (const cell = new CellCursor(cells); cell.next(); )
+      for (const cell = new CellCursor(cells); cell.next();)
         elements.push({ name: cell.name, value: toBuffer(cell.inlineValue) });
     }
     return elements;

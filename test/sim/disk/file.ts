@@ -55,7 +55,7 @@ export class SimFile {
   afterPowerCut(rng: Rng, onSectorLost: () => void): SimFile {
     let bytes = this.durable;
     for (const { position, bytes: written } of this.unsynced) {
-      for (let offset = 0; offset < written.length; ) {
+      for (let offset = 0; offset < written.length;) {
         const boundary = SECTOR * (1 + Math.floor((position + offset) / SECTOR)) - position;
         const end = Math.min(written.length, boundary);
         const sector = { position: position + offset, bytes: written.subarray(offset, end) };

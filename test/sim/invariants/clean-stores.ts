@@ -218,7 +218,7 @@ class StoreAudit {
   #elements(tree: StoredTree, page: TreePage): Element[] {
     const elements: Element[] = [];
     if (page.kind === 'leaf') {
-      for (const cell = new CellCursor(page.cells); cell.next(); ) {
+      for (const cell = new CellCursor(page.cells); cell.next();) {
         let value: Uint8Array;
         if (cell.isOutOfLine) {
           const stored = this.#claim(tree, cell.valuePageId);

@@ -220,7 +220,7 @@ export class Watches implements Invariant {
     const chunks = [...((model?.partial ?? model?.changes.at(-1))?.chunks ?? [])];
     for (const { index, deleteCount, element, cells = '' } of edits) {
       chunks.splice(index, deleteCount, ...(element === null ? [] : [element]));
-      for (const cell = new CellCursor(cells); cell.next(); )
+      for (const cell = new CellCursor(cells); cell.next();)
         chunks.push({ name: cell.name, value: fromByteKey(cell.inlineValue) });
     }
     return chunks;

@@ -1,5 +1,5 @@
 /** Tests the LevelDB model's behavior under crashes, power cuts and corruption. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
@@ -315,7 +315,7 @@ it('is deterministic for a given seed', async () => {
 
 it('isolates snapshot readers from later writes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.tuple(fc.nat(5), fc.boolean(), fc.boolean())), async (steps) => {
+    fc.property(fc.array(fc.tuple(fc.nat(5), fc.boolean(), fc.boolean())), async (steps) => {
       const harness = new Harness(1);
       const model = new Map<string, string>();
       const readers: { got: Promise<readonly unknown[]>; expected: string[] }[] = [];

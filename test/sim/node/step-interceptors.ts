@@ -7,15 +7,7 @@ import type { SimNode } from './sim-node.js';
 
 /** `apply` and `drop` are a commit and an abort that find chunks. */
 export type StepName =
-  | 'lock'
-  | 'stage'
-  | 'prepare'
-  | 'apply'
-  | 'commit'
-  | 'drop'
-  | 'abort'
-  | 'inquire'
-  | 'forget';
+  'lock' | 'stage' | 'prepare' | 'apply' | 'commit' | 'drop' | 'abort' | 'inquire' | 'forget';
 
 /** A step that has reached a leader. */
 export interface Step {

@@ -95,7 +95,7 @@ async function deliver(
   if (hasSlowDisks) for (const { id } of nodes) scenario.slowDisk(id);
   Object.assign(work, { requests: 0, entries: 0 });
   const pushes = bursts * burstSize;
-  for (let pushed = 0; pushed < pushes; ) {
+  for (let pushed = 0; pushed < pushes;) {
     for (let i = 0; i < burstSize; i++) scenario.send(parse(push(pushed++)));
     await scenario.until('the burst is delivered', () => received.length >= pushed);
     await scenario.advance(50);

@@ -57,7 +57,7 @@ async function roundTrips(
   const latencies: number[] = [];
   const count = intervalMs === undefined ? SAMPLES : 4 * SAMPLES;
   let nextAt = timeline.now;
-  for (let sent = 0; latencies.length < count; ) {
+  for (let sent = 0; latencies.length < count;) {
     if (sent < count && (intervalMs === undefined ? pending.size === 0 : timeline.now >= nextAt)) {
       pending.set(scenario.send(request(sent++), scenario.node(1)), timeline.now);
       nextAt += intervalMs ?? 0;

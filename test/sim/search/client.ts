@@ -128,7 +128,7 @@ export class SearchClient {
       count,
     ];
     const hits: Plain[] = [];
-    for (let failures = 0; failures < MAX_CURSOR_FAILURES; ) {
+    for (let failures = 0; failures < MAX_CURSOR_FAILURES;) {
       const [reply] = (await this.send(nextNode(), [command])) ?? [];
       if (isTransient(reply)) {
         failures++;

@@ -36,7 +36,7 @@ export function ageManifest(dir: string, tables: number): number {
 
 /** @see LevelDB's doc/log_format.md */
 function appendRecord(path: string, record: Buffer): void {
-  for (let at = 0, begins = true; at < record.length; ) {
+  for (let at = 0, begins = true; at < record.length;) {
     const left = BLOCK_BYTES - (statSync(path).size % BLOCK_BYTES);
     if (left < HEADER_BYTES) {
       appendFileSync(path, Buffer.alloc(left));

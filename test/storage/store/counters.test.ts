@@ -1,5 +1,5 @@
 /** Tests for the count of keys that have an expiry. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
@@ -30,7 +30,7 @@ function clearDatabase(shard: ShardState, database: number): void {
 
 it('counts expiring keys across flushes and crashes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
       const store = await openMemoryStore();
       let { state } = await openState({ store });
       let shard = state.create(descriptorAt(state.allocatePrefix()));

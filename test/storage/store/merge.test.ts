@@ -2,7 +2,7 @@
  * A merge must preserve both replicas' data and counters and persist them atomically, regardless of
  * flush timing.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type GroupId, groupId, replicaId } from '../../../src/shard/ids.js';
 import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
@@ -66,7 +66,7 @@ describe('the merge of two replicas', () => {
   it('is deterministic across flushes, crashes and splits', async () => {
     const scenario = fc.array(fc.tuple(fault, step, fault), { minLength: 3, maxLength: 30 });
     await fc.assert(
-      fc.asyncProperty(scenario, async (steps) => {
+      fc.property(scenario, async (steps) => {
         const world = new Resharding();
         const reference = await world.open(BORDERS, FEW_SESSIONS);
         const faulty = await world.open(BORDERS, FEW_SESSIONS);

@@ -2,7 +2,7 @@
  * A split must assign each bucket's data and counters to one side and persist both sides
  * atomically, regardless of flush timing.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
@@ -151,7 +151,7 @@ const set = (key: string): WriteStep => {
 describe('the split of a replica', () => {
   it('is deterministic across flushes and crashes', async () => {
     await fc.assert(
-      fc.asyncProperty(scenario, async ({ before, at, split, after }) => {
+      fc.property(scenario, async ({ before, at, split, after }) => {
         const reference = await Pair.open();
         const faulty = await Pair.open();
         const log: (WriteStep | 'split')[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Tombstones } from '../../../src/storage/store/tombstones.js';
 
@@ -8,9 +8,9 @@ const ref = (key: string | number, bucket = 0, database = 0) => ({
   key: `${key}`,
 });
 
-it('never underestimates a deletion, however little it remembers', () => {
+it('never underestimates a deletion, however little it remembers', async () => {
   const deletion = fc.record({ key: fc.nat(30), revision: fc.integer({ min: 1, max: 2 ** 50 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(600), fc.array(deletion, { size: 'medium' }), (bytes, deletions) => {
       const tombstones = new Tombstones(bytes, bytes);
       for (const { key, revision } of deletions) tombstones.add(ref(key, key % 3), revision);

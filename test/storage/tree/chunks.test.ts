@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Patch } from '../../../src/common/bytes.js';
 import {
@@ -28,7 +28,7 @@ const position = (chunks: number) =>
     .tuple(fc.nat(chunks), fc.oneof(fc.constantFrom(0, 1, CHUNK_BYTES - 1), fc.nat(CHUNK_BYTES)))
     .map(([chunk, offset]) => chunk * CHUNK_BYTES + offset);
 
-it('reads like a buffer, and stores only the chunks that are not zero', () => {
+it('reads like a buffer, and stores only the chunks that are not zero', async () => {
   const step = fc.record({
     offset: position(8),
     length: position(2),
@@ -36,7 +36,7 @@ it('reads like a buffer, and stores only the chunks that are not zero', () => {
     start: position(8),
     extra: position(2),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(64, DEFAULT_PAGE_BYTES), fc.array(step), (pageBytes, steps) => {
       const stored = new StoredTree(pageBytes);
       const model = Buffer.alloc(13 * CHUNK_BYTES);

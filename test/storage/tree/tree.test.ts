@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { createPrng } from '../../../src/common/prng.js';
@@ -181,12 +181,12 @@ describe('against an array', () => {
   const writes = fc.array(fc.array(step, { maxLength: 4 }), { minLength: 3, maxLength: 12 });
   const pageBytes = fc.constantFrom<number>(32, 48, 64, 128, DEFAULT_PAGE_BYTES);
 
-  it.each(Object.keys(NAMINGS) as Naming[])('a tree with %s names agrees', (naming) => {
+  it.each(Object.keys(NAMINGS) as Naming[])('a tree with %s names agrees', async (naming) => {
     let deepest = 0;
     let unlinked = 0;
     const grow: [Action, number] = ['insert', 80];
     const cuts = Array.from({ length: 5 }, (): [Action, number][] => [grow, ['cut', 1]]);
-    fc.assert(
+    await fc.assert(
       fc.property(pageBytes, fc.nat(), writes, (pageBytes, seed, writes) => {
         const stored = new StoredTree(pageBytes);
         const model = new Model(seed, naming, pageBytes);
@@ -301,7 +301,7 @@ it('does not read an out-of-line value to rank, replace or remove it', () => {
   expect(stored.countReads((tree) => tree.indexesOf(Buffer.alloc(large.length, 2), 0, 1))).toBe(0);
 });
 
-it('copies a tree leaf by leaf, also to another page size and in several writes', () => {
+it('copies a tree leaf by leaf, also to another page size and in several writes', async () => {
   const pageSizes = fc.constantFrom(32, 64, 256, 1024);
   const valueSizes = fc.array(fc.oneof(fc.nat(20), fc.nat(3000)), { maxLength: 150, size: 'max' });
   const property = fc.property(
@@ -330,10 +330,10 @@ it('copies a tree leaf by leaf, also to another page size and in several writes'
         expect(copied.indexesOf(Buffer.alloc(size, index), index, index + 1)).toEqual([index]);
     },
   );
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });
 
-it('appends packed elements of any size to a tree of any size', () => {
+it('appends packed elements of any size to a tree of any size', async () => {
   const valueSizes = fc.array(fc.oneof({ arbitrary: fc.nat(70), weight: 20 }, fc.nat(3000)), {
     maxLength: 100,
     size: 'max',
@@ -350,7 +350,7 @@ it('appends packed elements of any size to a tree of any size', () => {
     });
     expect(toEntries(stored.open().select(count, Infinity))).toEqual(toEntries(added));
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });
 
 it('packs small elements into full leaves, with an edit for each leaf', () => {

@@ -3,7 +3,7 @@
  * kills and power failures. Tiny segments force constant rotation and compaction. The recovered
  * state must be a prefix of the writes that includes every acknowledged one.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createPrng, type Prng } from '../../../src/common/prng.js';
 import { SPARE_NAME } from '../../../src/storage/wal/format.js';
@@ -177,7 +177,7 @@ async function runWorkload(seed: number): Promise<void> {
 }
 
 test('a random workload matches the model', async () => {
-  await fc.assert(fc.asyncProperty(fc.nat(), runWorkload), {
+  await fc.assert(fc.property(fc.nat(), runWorkload), {
     numRuns: Number(process.env.RKV_TEST_RUNS ?? 20),
   });
 }, 300_000);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../../src/common/byte-codec.js';
 import type { FrameRef } from '../../../src/storage/wal/entry-index.js';
@@ -126,9 +126,9 @@ function join(batch: LogRecord[], it: DecodedRecord, payload: Buffer): void {
   } else batch.push({ kind: 'append', group: it.group, replica: it.replica, entries });
 }
 
-test('batches round-trip in order through frames of any size', () => {
+test('batches round-trip in order through frames of any size', async () => {
   const batch = fc.array(record, { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { minLength: 1, maxLength: 6 }), fc.nat(2000), (generated, max) => {
       const batches = generated.map((records) => records.map(asRecord));
       const payloads = frames(batches, 100 + max);
@@ -140,16 +140,16 @@ test('batches round-trip in order through frames of any size', () => {
   );
 });
 
-test('a single record round-trips', () => {
-  fc.assert(
+test('a single record round-trips', async () => {
+  await fc.assert(
     fc.property(record.map(asRecord), (it) => {
       expect(decodeBatches(frames([[it]], 1e6))).toEqual([[it]]);
     }),
   );
 });
 
-test('maxMetaBytes is an upper bound on the encoded size', () => {
-  fc.assert(
+test('maxMetaBytes is an upper bound on the encoded size', async () => {
+  await fc.assert(
     fc.property(record.map(asRecord), (it) => {
       if (it.kind === 'append') return;
       const [payload] = frames([[it]], 1e6);
@@ -175,9 +175,9 @@ test('unknown flags, unknown kinds and overlong varints are malformed', () => {
   expect(() => new ByteReader(Buffer.alloc(20, 0xff)).varint()).toThrow(MalformedRecord);
 });
 
-test('a damaged payload decodes or is malformed', () => {
+test('a damaged payload decodes or is malformed', async () => {
   const damaged = record.chain((it) => mutationsOf(frames([[asRecord(it)]], 1e6)));
-  fc.assert(
+  await fc.assert(
     fc.property(damaged, (payload) => {
       try {
         decodePayload(payload, () => {});

@@ -1,5 +1,5 @@
 /** Startup on a damaged WAL must either recover what was written or fail and name the file. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import {
   FRAME_HEADER_BYTES,
@@ -162,7 +162,7 @@ test('the last frame is all or nothing for any pattern of lost sectors', async (
     maxLength: sectors,
   });
   await fc.assert(
-    fc.asyncProperty(patterns, async (pattern) => {
+    fc.property(patterns, async (pattern) => {
       const bytes = Buffer.from(whole);
       pattern.forEach((action, i) => {
         const from = Math.max(i * 512, big?.offset ?? 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { GroupLog, pendingRef } from '../../../src/storage/wal/state.js';
 import { entry, G, I, R, T } from './support/harness.js';
@@ -19,7 +19,7 @@ const move = fc.record({
   size: fc.nat(9),
 });
 
-test('bytesToKeep equals the size of unreleased or held entries', () => {
+test('bytesToKeep equals the size of unreleased or held entries', async () => {
   const property = fc.property(fc.array(move, { maxLength: 40 }), (moves) => {
     const log = new GroupLog(G(1), R(1), new Map());
     for (const { kind, at, size } of moves) {
@@ -40,5 +40,5 @@ test('bytesToKeep equals the size of unreleased or held entries', () => {
       expect(log.bytesToKeep).toBe(toKeep(log));
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

@@ -1,5 +1,5 @@
 /** Tests the generation of fault schedules. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RkvError } from '../../../src/common/errors.js';
 import { FAULT_KINDS, type FaultKind } from '../../../src/launcher/fault-injector.js';
@@ -35,8 +35,8 @@ describe('planFaults', () => {
     expect(planFaults(7, 60_000, ALL)).not.toEqual(planFaults(8, 60_000, ALL));
   });
 
-  it('orders faults within the run, starting after one second', () => {
-    fc.assert(
+  it('orders faults within the run, starting after one second', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 1, max: 120_000 }), (seed, durationMs) => {
         const plan = planFaults(seed, durationMs, ALL);
         let before = 1_000;
@@ -63,8 +63,8 @@ describe('planFaults', () => {
     expect(plan.every(({ spec }) => spec.kind === 'kill' || spec.kind === 'clock')).toBe(true);
   });
 
-  it('schedules enough faults for a verdict even in a short run', () => {
-    fc.assert(
+  it('schedules enough faults for a verdict even in a short run', async () => {
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         expect(planFaults(seed, 10_000, ALL).length).toBeGreaterThanOrEqual(3);
       }),

@@ -1,6 +1,6 @@
 /** Tests the checker on fixed and generated histories with known verdicts. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { HistoryOp } from '../../../src/test-tools/verify/history.js';
 import type { Violation } from '../../../src/test-tools/verify/linearizability.js';
@@ -327,11 +327,11 @@ function withImpossibleRead(seed: number, operations: number): HistoryOp[] {
 describe('properties', () => {
   const seed = fc.integer({ min: 0, max: 2 ** 31 });
 
-  it('accepts every generated linearizable history', () => {
+  it('accepts every generated linearizable history', async () => {
     const clients = fc.integer({ min: 1, max: 12 });
     const values = fc.integer({ min: 0, max: 3 });
     const mix = fc.subarray(FULL_MIX, { minLength: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(seed, clients, values, mix, (seed, clients, values, mix) => {
         const ops = generateHistory({ ...SMALL, operations: 120, seed, clients, values, mix });
         expect(checkHistory(ops).kind).toBe('linearizable');
@@ -340,8 +340,8 @@ describe('properties', () => {
     );
   });
 
-  it('rejects a history with one impossible read', () => {
-    fc.assert(
+  it('rejects a history with one impossible read', async () => {
+    await fc.assert(
       fc.property(seed, (seed) => {
         expect(checkHistory(withImpossibleRead(seed, 100)).kind).toBe('violation');
       }),
@@ -349,10 +349,10 @@ describe('properties', () => {
     );
   });
 
-  it('agrees with brute force on tiny histories', () => {
+  it('agrees with brute force on tiny histories', async () => {
     let good = 0;
     let bad = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(LINE, { minLength: 1, maxLength: 6 }), (ops) => {
         const expected = bruteForce(ops);
         const verdict = checkHistory(ops);
@@ -367,8 +367,8 @@ describe('properties', () => {
     expect(Math.min(good, bad)).toBeGreaterThan(400);
   });
 
-  it('agrees with brute force on valid histories with one altered reply', () => {
-    fc.assert(
+  it('agrees with brute force on valid histories with one altered reply', async () => {
+    await fc.assert(
       fc.property(seed, fc.nat({ max: 6 }), fc.constantFrom(...REPLIES), (seed, at, out) => {
         const ops = generateHistory({ ...SMALL, operations: 7, keys: 1, values: 2, seed });
         const changed = ops.map((line, index) =>

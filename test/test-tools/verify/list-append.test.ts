@@ -1,5 +1,5 @@
 /** Tests each anomaly by example, and generated strictly serializable histories. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
 import type { HistoryResult } from '../../../src/test-tools/verify/history.js';
@@ -162,8 +162,8 @@ function serial(seed: number, count: number): ListTransaction[] {
 describe('properties', () => {
   const seed = fc.integer({ min: 0, max: 2 ** 31 });
 
-  it('reports no anomaly for a strictly serializable history', () => {
-    fc.assert(
+  it('reports no anomaly for a strictly serializable history', async () => {
+    await fc.assert(
       fc.property(seed, fc.integer({ min: 1, max: 60 }), (seed, count) => {
         expect(checkListAppend(serial(seed, count))).toEqual([]);
       }),
@@ -171,9 +171,9 @@ describe('properties', () => {
     );
   });
 
-  it('detects a read that misses a completed write', () => {
+  it('detects a read that misses a completed write', async () => {
     let found = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(seed, (seed) => {
         const history = serial(seed, 40);
         const at = history.findLastIndex(({ result, steps: [first] }) => {

@@ -47,7 +47,7 @@ const NEEDS_ESCAPE = Uint8Array.from(ESCAPES, ({ length }) => length);
 function writeString(lua: LuaStack, index: number, out: ByteWriter): void {
   const { bytes, start, end } = lua.span(index);
   out.byte(QUOTE);
-  for (let from = start; from < end; ) {
+  for (let from = start; from < end;) {
     // Makes room for the rest of the string, and then gives back what follows the next escape.
     let to = out.advance(end - from);
     const { buffer } = out;

@@ -211,7 +211,7 @@ class RowCollector implements Collector<AggregatePart> {
     const rows: Row[] = [];
     const maxBytes = this.#page?.maxBytes ?? Infinity;
     let bytes = 0;
-    for (let step = 1; rows.length < candidates.length && bytes < maxBytes; ) {
+    for (let step = 1; rows.length < candidates.length && bytes < maxBytes;) {
       // A page starts with few rows, because their size is not known yet.
       if (this.#page === null) step = ROWS_PER_LOAD;
       const next = candidates.slice(rows.length, rows.length + step);

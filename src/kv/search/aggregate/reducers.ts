@@ -266,7 +266,7 @@ class Quantile extends NumberReducer implements Reducer {
     const values = this.#values[group]!;
     // Without the tolerance, 0.07 of 100 values would be a little more than 7.
     const rank = Math.max(0, Math.ceil(this.#quantile * values.length - 1e-9) - 1);
-    for (let low = 0, high = values.length - 1; low < high; ) {
+    for (let low = 0, high = values.length - 1; low < high;) {
       const pivot = values[(low + high) >>> 1]!;
       let [left, right] = [low, high];
       while (left <= right) {

@@ -105,7 +105,7 @@ export const chunkBytes = (chunks: readonly Uint8Array[]): number =>
 
 export function* readRows(chunks: readonly Uint8Array[]): Generator<Row> {
   for (const chunk of chunks)
-    for (const reader = new ByteReader(chunk); reader.remaining > 0; ) yield reader.list(readItem);
+    for (const reader = new ByteReader(chunk); reader.remaining > 0;) yield reader.list(readItem);
 }
 
 export function encodeRow(row: Readonly<Row>): Uint8Array {

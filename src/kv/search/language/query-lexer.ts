@@ -20,20 +20,7 @@ export type Dialect = 1 | 2;
 /** What a word, a tag or an option's value can be made of. */
 type ValueKind = 'word' | 'number' | 'parameter' | 'quoted';
 type Punctuation =
-  | '('
-  | ')'
-  | '{'
-  | '}'
-  | '['
-  | ']'
-  | '|'
-  | ':'
-  | ';'
-  | '-'
-  | '~'
-  | '*'
-  | '%'
-  | '"';
+  '(' | ')' | '{' | '}' | '[' | ']' | '|' | ':' | ';' | '-' | '~' | '*' | '%' | '"';
 
 export interface Token {
   readonly kind:

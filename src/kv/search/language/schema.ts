@@ -295,7 +295,7 @@ function parseVectorOptions(
   let dimensions: number | undefined;
   let metric: VectorField['metric'] | undefined;
   const tuning = new Map<string, number>();
-  for (const options = new ArgCursor(args); !options.isAtEnd; ) {
+  for (const options = new ArgCursor(args); !options.isAtEnd;) {
     const given = options.bytes(algorithm);
     const option = optionToken(given);
     const label = `vector similarity ${algorithm} index \`${option}\``;

@@ -115,7 +115,7 @@ export function parseSearch(schema: Schema, args: Args, defaultDialect: Dialect 
   if (args.length === 0) throw wrongArity('ft.search');
   checkArgumentSize(args);
   const options = new SearchOptions(defaultDialect);
-  for (const cursor = new ArgCursor(args, 1); !cursor.isAtEnd; )
+  for (const cursor = new ArgCursor(args, 1); !cursor.isAtEnd;)
     parseOption(schema, cursor, options);
   const { query, knn, distanceNames } = parseQuery(schema, args[0]!, options);
   // These names are resolved later, but may need a field that this schema lacks.

@@ -181,7 +181,7 @@ function normalizeRun(text: ByteKey, form: NormalForm): ByteKey {
   const { flags, decompositions } = tables();
   let codes: number[] = [];
   let allFlags = 0;
-  for (let offset = 0; offset < text.length; ) {
+  for (let offset = 0; offset < text.length;) {
     const code = codePointAt(text, offset);
     offset += sizeOf(code);
     allFlags |= flags[code]!;

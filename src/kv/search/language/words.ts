@@ -133,7 +133,7 @@ export class WordSplitter {
 
   /** @param text - Whole characters in the normal form `words`. */
   push(text: ByteKey): void {
-    for (let offset = 0; offset < text.length; ) {
+    for (let offset = 0; offset < text.length;) {
       const start = offset;
       if (this.#state === 'between' && !this.#isEscaped) {
         // A shortcut for the most common case: an ASCII word and a space.

@@ -18,7 +18,7 @@ export function* forEachBlock<Block extends BlockBounds>(
   read: (doc: number) => MaybePromise<Block>,
   visit: (block: Block, from: number, to: number) => Task | undefined,
 ): Task {
-  for (let from = 0; from < docs.length; ) {
+  for (let from = 0; from < docs.length;) {
     const block = yield* wait(read(docs[from]!));
     const to = partitionPoint(docs.length, (i) => docs[i]! < block.end);
     const rest = visit(block, from, to);

@@ -107,7 +107,7 @@ function isWithinDistance(
   bStart: number,
   edits: number,
 ): boolean {
-  for (let i = aStart, j = bStart; i < a.length || j < b.length; ) {
+  for (let i = aStart, j = bStart; i < a.length || j < b.length;) {
     const nextI = i < a.length ? characterEnd(a, i) : i;
     const nextJ = j < b.length ? characterEnd(b, j) : j;
     let isSame = nextI - i === nextJ - j;

@@ -69,7 +69,7 @@ export function* filterPhrase(
 /** Returns the starts that have one of the positions at this distance. Both lists ascend. */
 function followedBy(starts: ArrayLike<number>, positions: Uint32Array, distance: number): number[] {
   const kept: number[] = [];
-  for (let i = 0, j = 0; i < starts.length && j < positions.length; ) {
+  for (let i = 0, j = 0; i < starts.length && j < positions.length;) {
     const wanted = starts[i]! + distance;
     if (positions[j]! < wanted) j++;
     else if (positions[j] === wanted) kept.push(starts[i++]!);

@@ -117,7 +117,7 @@ function flagUpTo(values: Float64Array, last: number, flags: Uint8Array, ties: n
  * beyond the wanted value as seen from the nearer end, and keeps the side that has the value.
  */
 function* valueAt(all: readonly Float64Array[], wantedRank: number): Steps<number> {
-  for (let lists = all, rank = wantedRank; ; ) {
+  for (let lists = all, rank = wantedRank; ;) {
     const count = lists.reduce((sum, { length }) => sum + length, 0);
     const stride = Math.ceil(count / SAMPLE_SIZE);
     const sample = new Float64Array(Math.ceil(count / stride));
@@ -192,7 +192,7 @@ function* flagFirstKeys(batches: readonly Batch[], n: number): Task<Uint8Array[]
     list.length += batch.count;
   }
   let lists = [...byRun.values()];
-  for (let wanted = n, step = Infinity; wanted > 0; ) {
+  for (let wanted = n, step = Infinity; wanted > 0;) {
     if (lists.length === 1) {
       lists[0]!.taken += wanted;
       break;

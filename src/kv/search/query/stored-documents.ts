@@ -27,7 +27,7 @@ export async function forEachDocument<T>(
 ): Promise<void> {
   for (let start = 0; start < keys.length; start += DOCUMENTS_PER_BATCH) {
     const documents = await view.readDocuments(keys.slice(start, start + DOCUMENTS_PER_BATCH));
-    for (let next = 0; next < documents.length; ) {
+    for (let next = 0; next < documents.length;) {
       const batch: { readonly document: StoredDocument; readonly position: number }[] = [];
       let bytes = 0;
       for (; next < documents.length && bytes < BATCH_BYTES; next++) {

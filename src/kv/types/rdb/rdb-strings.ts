@@ -246,7 +246,7 @@ export class RdbReader {
   /** LZF (Marc Lehmann). The input up to position `end` must decode to exactly `length` bytes. */
   *#decompress(end: number, length: number): Iterable<Buffer> {
     let history = EMPTY_BYTES;
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const start = history.length;
       const out = Buffer.allocUnsafe(start + Math.min(left, PIECE_BYTES + MAX_LZF_RUN));
       out.set(history);

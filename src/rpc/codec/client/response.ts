@@ -118,7 +118,7 @@ export interface ServerFrameHandler {
 function readResponse(reader: WireReader): { id: number; result: ReplyOrError } {
   let id = 0;
   let result: ReplyOrError | undefined;
-  for (const end = reader.enter(); reader.hasField(end); ) {
+  for (const end = reader.enter(); reader.hasField(end);) {
     const tag = reader.tag();
     if (tag === ID) id = reader.uint64();
     else if (tag === ERROR) result = decodeError(reader.bytes());
@@ -250,7 +250,7 @@ function readInteger(reader: WireReader): number | bigint {
 
 function readList(reader: WireReader, depth: number): Reply[] {
   const items: Reply[] = [];
-  for (const end = reader.enter(); reader.hasField(end); ) {
+  for (const end = reader.enter(); reader.hasField(end);) {
     const tag = reader.tag();
     if (tag === LIST_ITEM) items.push(readReply(reader, depth + 1));
     else reader.skipField(tag);
@@ -268,7 +268,7 @@ function readFailure(reader: WireReader): Reply {
 function readReply(reader: WireReader, depth = 0): Reply {
   if (depth > MAX_REPLY_DEPTH) throw new WireError('reply is nested too deeply');
   let reply: Reply | undefined;
-  for (const end = reader.enter(); reader.hasField(end); ) {
+  for (const end = reader.enter(); reader.hasField(end);) {
     const tag = reader.tag();
     if (tag === TAG.integer) reply = readInteger(reader);
     else if (tag === TAG.bulk) reply = reader.bytes();

@@ -28,7 +28,7 @@ export class RespScanner {
   /** @param chunk - The next bytes, which may end anywhere. Tokens refer to it. */
   scan(chunk: Buffer): Token[] {
     const tokens: Token[] = [];
-    for (let at = 0; at < chunk.length; )
+    for (let at = 0; at < chunk.length;)
       at =
         this.#remainingBytes > 0
           ? this.#scanBulk(chunk, at, tokens)

@@ -104,7 +104,7 @@ export class SpanGc {
     const coversBucket = (span: Span): boolean =>
       span.storagePrefix === storagePrefix && contains(span.range, bucket);
     let removed = 0;
-    for (let gte: Uint8Array = range.gte; ; ) {
+    for (let gte: Uint8Array = range.gte; ;) {
       if (this.#context.tasks.stopped) return removed;
       if (excluded.some(coversBucket) || this.#context.replicas.liveSpans.some(coversBucket))
         return removed;

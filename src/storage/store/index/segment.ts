@@ -221,7 +221,7 @@ export async function* listSegments(
   source: OrderedStore | StoreSnapshot,
   { gte, lt }: StoreRange,
 ): AsyncGenerator<SegmentKeys> {
-  for (let from = gte; Buffer.compare(from, lt) < 0; ) {
+  for (let from = gte; Buffer.compare(from, lt) < 0;) {
     const [first] = await readFirstPage(source, { gte: from, lt }, 1);
     if (first === undefined) return;
     const keys = SegmentKeys.of(first[0]);

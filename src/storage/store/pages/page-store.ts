@@ -432,7 +432,7 @@ export async function* readElements(
   const elements: Element[] = [];
   const read = async (ref: PageRef) =>
     ((await readTreePages(view, tree, [ref]))[0] as ValuePage).value;
-  for (const cell = new CellCursor(page.cells); cell.next(); ) {
+  for (const cell = new CellCursor(page.cells); cell.next();) {
     const { isTruncated, isOutOfLine } = cell;
     elements.push({
       name: isTruncated ? wholeName(cell, await read(tailRef(cell))) : cell.name,

@@ -146,7 +146,7 @@ export class KeyReader {
 
   async #loadInBackground(requests: readonly PrefetchRequest[]): Promise<void> {
     let count = limitShare(FIRST_SLICE_RECORDS, this.#shard.descriptor.range);
-    for (let at = 0; at < requests.length; ) {
+    for (let at = 0; at < requests.length;) {
       const slice = requests.slice(at, at + count).filter((request) => this.#needsRead(request));
       at += count;
       const largestBytes = await this.#loadSlice(slice);

@@ -313,7 +313,7 @@ class ScanPageBuilder {
   async #primeRun({ reads, records }: BucketRun<BucketCursor>, shared: SharedIterator) {
     for (const cursor of reads) this.#iterators.set(cursor, shared);
     let next = 0;
-    for (let isWorthwhile = true; isWorthwhile && reads.length - next > 1; ) {
+    for (let isWorthwhile = true; isWorthwhile && reads.length - next > 1;) {
       const first = next;
       shared.iterator.seek((reads[first] as BucketCursor).seekTarget());
       shared.lastReader = null;

@@ -22,7 +22,7 @@ const PAGE_SIZE = 1000;
 async function* readCounted(snapshot: StoreSnapshot, range: StoreRange, expected: number) {
   const iterator = snapshot.iterate(range);
   try {
-    for (let unread = expected; ; ) {
+    for (let unread = expected; ;) {
       const page = await iterator.next(unread < 0 ? PAGE_SIZE : Math.min(unread + 1, PAGE_SIZE));
       if (page.length === 0) return;
       unread -= page.length;

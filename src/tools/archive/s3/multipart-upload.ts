@@ -66,7 +66,7 @@ export class MultipartUpload {
   }
 
   async write(bytes: Buffer): Promise<void> {
-    for (let offset = 0; offset < bytes.length; ) {
+    for (let offset = 0; offset < bytes.length;) {
       if (this.#bufferedBytes === this.#buffer.length) await this.#startNextPart();
       const copied = bytes.copy(this.#buffer, this.#bufferedBytes, offset);
       this.#bufferedBytes += copied;

@@ -6,7 +6,7 @@ import { compareDigests } from './digest.js';
 import type { ValueType } from './value-type.js';
 
 async function* readPages(key: SourceKey): AsyncGenerator<Element[]> {
-  for (let start = 0; ; ) {
+  for (let start = 0; ;) {
     const { page, count } = await key.fetch((size) =>
       key.call<Buffer[]>('LRANGE', start, start + size - 1),
     );

@@ -9,7 +9,7 @@ async function* byId<Row extends [Buffer, ...unknown[]]>(
   source: SourceKey,
   request: (start: Buffer, count: number) => Promise<Row[]>,
 ): AsyncGenerator<Row[]> {
-  for (let start = 0n; start <= MAX_ID; ) {
+  for (let start = 0n; start <= MAX_ID;) {
     const { page, count } = await source.fetch((size) =>
       request(Buffer.from(formatId(start)), size),
     );

@@ -3,7 +3,7 @@ import { build } from 'esbuild';
 import { expect, it } from 'vitest';
 import { ROOT } from '../../../../scripts/lib/paths.js';
 
-// Some releases of Node.js 24 abort if a worker is terminated while it imports a CommonJS module
+// Terminating a worker while it imports a CommonJS module risks aborting the process
 // (nodejs/node#63323). That moment is too short to hit reliably, so this inspects the build.
 it('imports no package, so that a worker can be terminated while it starts', async () => {
   const { metafile } = await build({

@@ -406,7 +406,7 @@ describe('a large aggregation', () => {
     const plan = parse(shards, argsOf(line));
     expect(isPageable(plan)).toBe(true);
     const pages = [];
-    for (let position: PagePosition | null = { after: null, rows: 0 }; position !== null; ) {
+    for (let position: PagePosition | null = { after: null, rows: 0 }; position !== null;) {
       const page = { after: position.after, maxRows, maxBytes };
       const parts = await partsOf(shards, plan, { seed: 0, page });
       const merged: ReturnType<typeof mergePage> = mergePage(plan, parts, position, UNLIMITED);

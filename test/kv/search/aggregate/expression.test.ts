@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../../src/common/bytes.js';
 import { CommandError } from '../../../../src/kv/handler/errors.js';
@@ -144,11 +144,11 @@ describe('an expression', () => {
     },
   );
 
-  it('yields a value or a command error for any sequence of tokens', () => {
+  it('yields a value or a command error for any sequence of tokens', async () => {
     const tokens =
       `@n @name @missing @id 1 0 "%s" "" NULL ( ( ) ) , + - / ^ < == ! && split( format( substr(
       timefmt( parsetime( geodistance( month( case( exists( \\ " @`.split(/\s+/);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...tokens), { maxLength: 9 }), (source) => {
         try {
           expect(evaluate(source.join(' '))).not.toBeUndefined();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../../src/api/limits.js';
 import { runToEnd } from '../../../../src/common/steps.js';
@@ -100,10 +100,10 @@ describe('analyze', () => {
     );
   });
 
-  it('gives each word of an array its positions, wherever the text is divided', () => {
+  it('gives each word of an array its positions, wherever the text is divided', async () => {
     const unit = fc.constantFrom(...'ab É’\\"\n£', 'e\u0301', '🇩🇪', '\u0001');
     const text = fc.tuple(fc.string({ unit }), fc.constantFrom(1, 40, 3000));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(text, { maxLength: 3 }), (parts) => {
         const f = parts.map(([part, times]) => part.repeat(times));
         const expected = new Map<string, number[]>();
@@ -194,9 +194,11 @@ describe('analyze', () => {
     expect(termsOf(type, content)).toMatch(/^Invalid value for \w+ field 'f': expected/);
   });
 
-  it('analyzes arbitrary bytes without throwing', () => {
+  it('analyzes arbitrary bytes without throwing', async () => {
     const type = fc.constantFrom('TAG SORTABLE', 'TEXT SORTABLE', 'NUMERIC', 'GEO', VECTOR);
-    fc.assert(fc.property(type, fc.uint8Array(), (each, f) => void termsOf(each, hash({ f }))));
+    await fc.assert(
+      fc.property(type, fc.uint8Array(), (each, f) => void termsOf(each, hash({ f }))),
+    );
   });
 
   const words = (count: number) => Array.from({ length: count }, (_, i) => `w${i}`).join(' ');
@@ -284,7 +286,7 @@ describe('FILTER', () => {
 });
 
 describe('JsonScanner', () => {
-  it('finds what JSON.GET finds', () => {
+  it('finds what JSON.GET finds', async () => {
     const { value } = fc.letrec((tie) => ({
       value: fc.oneof(
         { maxDepth: 4, depthSize: 'xlarge' },
@@ -305,7 +307,7 @@ describe('JsonScanner', () => {
       '[:-1]',
     );
     const paths = fc.array(fc.array(segment, { maxLength: 3 }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(value, paths, fc.boolean(), (document, segments, isPadded) => {
         // Far from the end of the text, the scanner uses the code that can be suspended.
         const padded = [document, isPadded ? 'x'.repeat(70_000) : ''];

@@ -1,6 +1,6 @@
 /** What a user has stored is found, however the user types it. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseSearch } from '../../../../src/kv/search/language/search-args.js';
 import { type HashFields, hash, MemoryIndex, schemaFrom, searchShards } from '../memory-index.js';
@@ -36,7 +36,7 @@ it('finds a word beside any separator, and a text that is passed as a parameter'
   const separator = fc.constantFrom(...` -/.'’“”«»—–…\u00a0\u202f\u3000、。،\n`);
   const text = fc.array(fc.tuple(word, separator), { minLength: 1, maxLength: 5 });
   await fc.assert(
-    fc.asyncProperty(text, word, spelling, spelling, async (parts, wanted, stored, typed) => {
+    fc.property(text, word, spelling, spelling, async (parts, wanted, stored, typed) => {
       const whole = parts.flat().join('');
       const documents = [{ s: stored(whole) }, { s: 'other' }];
       const isPresent = parts.some(([each]) => each === wanted);
@@ -54,7 +54,7 @@ it('tells tags apart by their punctuation', async () => {
     .filter((text) => text === text.trim());
   const tags = fc.uniqueArray(tag, { minLength: 1, maxLength: 8 });
   await fc.assert(
-    fc.asyncProperty(tags, spelling, spelling, async (all, stored, typed) => {
+    fc.property(tags, spelling, spelling, async (all, stored, typed) => {
       const documents = all.map((each) => ({ t: stored(each) }));
       const wanted = typed(all[0]!);
       for (const query of [`@t:{${wanted}}`, `@t:{"${wanted}"}`, '@t:{$p}'])
@@ -67,7 +67,7 @@ it('tells tags apart by their punctuation', async () => {
 it('pages by a 64-bit ID without skipping a document', async () => {
   const start = fc.bigInt(-(2n ** 63n), 2n ** 64n - 10n);
   await fc.assert(
-    fc.asyncProperty(start, fc.integer({ min: 0, max: 4 }), async (first, key) => {
+    fc.property(start, fc.integer({ min: 0, max: 4 }), async (first, key) => {
       const documents = [4n, 3n, 2n, 1n, 0n].map((step) => ({ n: `${first + step}` }));
       const { n } = documents[key]!;
       expect(await find(documents, `@n:[${n} ${n}]`)).toEqual([`${key}`]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseExactNumber } from '../../../../src/kv/search/language/numbers.js';
 
@@ -7,9 +7,9 @@ function compare(a: string, b: string): number {
   return Math.sign(x.value - y.value || x.remainder - y.remainder);
 }
 
-it('orders all 64-bit integers', () => {
+it('orders all 64-bit integers', async () => {
   const integer = fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n);
-  fc.assert(
+  await fc.assert(
     fc.property(integer, fc.bigInt(-3000n, 0n), (a, step) => {
       expect(compare(String(a), String(a + step))).toBe(Math.sign(Number(-step)) + 0);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CommandError } from '../../../../src/kv/handler/errors.js';
 import { parseSchema } from '../../../../src/kv/search/language/schema.js';
@@ -152,9 +152,9 @@ describe('the query language', () => {
     expect(parse(query)).toBe(expected);
   });
 
-  it('reads any tag without special characters literally', () => {
+  it('reads any tag without special characters literally', async () => {
     const tag = fc.stringMatching(/^[a-z!#%&(-)+-@[\]-`{~]([ -#%-)+-@[\]-{~]*[a-z!-#%-)+-@])?$/);
-    fc.assert(
+    await fc.assert(
       fc.property(tag, fc.constantFrom(1, 2), (text, dialect) => {
         expect(parse(`@t:{ ${text} }`, dialect)).toBe(`t{${text}}`);
         expect(parse(`@t:{${text.replace(/\W/g, '\\$&')}}`, dialect)).toBe(`t{${text}}`);
@@ -254,12 +254,12 @@ describe('the query language', () => {
     expect(() => parse('@v:[VECTOR_RANGE 1 $vec] '.repeat(17))).toThrow('limit of 16 vectors');
   });
 
-  it('throws only command errors', () => {
+  it('throws only command errors', async () => {
     const pieces = [
       ...'(){}[]|:;-~*%"\'\\@$ <w1é',
       ...'=> @f: @t:{ @n:[ @p:[ @v:[ @v @n KNN AS $vec $five $weight ismissing( the'.split(' '),
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...pieces)), fc.constantFrom(1, 2), (query, dialect) => {
         try {
           parse(query.join(''), dialect);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type NormalForm, normalize } from '../../../../src/kv/search/language/unicode.js';
 import * as TABLES from '../../../../src/kv/search/language/unicode-tables.js';
@@ -41,15 +41,15 @@ describe('normalize', () => {
     }
   });
 
-  it('composes sequences as ICU does', () => {
-    fc.assert(
+  it('composes sequences as ICU does', async () => {
+    await fc.assert(
       fc.property(texts, (text) => inForm(text, 'composed') === text.normalize('NFC')),
       RUNS,
     );
   });
 
-  it.each(['folded', 'words'] as const)('gives equivalent texts one form: %s', (form) => {
-    fc.assert(
+  it.each(['folded', 'words'] as const)('gives equivalent texts one form: %s', async (form) => {
+    await fc.assert(
       fc.property(texts, (text) => {
         expect(inForm(text.normalize('NFD'), form)).toBe(inForm(text, form));
         expect(inForm(text.normalize('NFC'), form)).toBe(inForm(text, form));
@@ -66,9 +66,9 @@ describe('normalize', () => {
     ['ПРИВЕТ 𐐀', 'привет 𐐨'],
   ])('folds %s like %s', (a, b) => expect(inForm(a, 'folded')).toBe(inForm(b, 'folded')));
 
-  it('does not depend on where a long text is divided', () => {
+  it('does not depend on where a long text is divided', async () => {
     const form = fc.constantFrom<NormalForm>('composed', 'folded', 'words');
-    fc.assert(
+    await fc.assert(
       fc.property(texts, fc.nat(30), form, (text, shift, each) => {
         const padding = '.'.repeat(4096 - shift);
         expect(inForm(padding + text, each)).toBe(padding + inForm(text, each));

@@ -1,6 +1,6 @@
 /** Compares random queries with a naive evaluation of the documents themselves. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { stem } from 'porter2';
 import { describe, expect, it } from 'vitest';
 import { distance, MAX_LATITUDE, toPoint, toScore } from '../../../../src/kv/encodings/geohash.js';
@@ -209,7 +209,7 @@ const documentsArb = fc.array(documentArb, { minLength: 5, maxLength: 10 });
 describe('a search', () => {
   it('finds what a naive evaluation finds, with and without scores', async () => {
     await fc.assert(
-      fc.asyncProperty(documentsArb, queryArb, async (documents, query) => {
+      fc.property(documentsArb, queryArb, async (documents, query) => {
         const expected = [...documents.keys()].filter((i) => matches(query, documents[i]!));
         expect((await find(documents, { query })).keys.sort()).toEqual(expected);
         expect((await find(documents, { query, limit: 0 })).total).toBe(expected.length);
@@ -220,7 +220,7 @@ describe('a search', () => {
 
   it('gives the same scores on one shard and on eight', async () => {
     await fc.assert(
-      fc.asyncProperty(documentsArb, queryArb, async (documents, query) => {
+      fc.property(documentsArb, queryArb, async (documents, query) => {
         const options = { query, withScores: true };
         expect(await find(documents, options, 8)).toEqual(await find(documents, options, 1));
       }),
@@ -236,39 +236,34 @@ describe('a search', () => {
       limit: small,
     });
     await fc.assert(
-      fc.asyncProperty(
-        documentsArb,
-        options,
-        async (documents, { knn, direction, offset, limit }) => {
-          let keys = [...documents.keys()];
-          if (knn) {
-            const away = (i: number) =>
-              documents[i]!.v!.reduce((sum, x, axis) => sum + (x - knn.target[axis]!) ** 2, 0);
-            keys = keys.filter((i) => documents[i]!.v);
-            keys = keys.sort((a, b) => away(a) - away(b)).slice(0, knn.k);
-          }
-          if (direction !== 0) {
-            const rank = (i: number) => direction * (documents[i]!.n?.[0] ?? direction * 1e308);
-            keys.sort((a, b) => rank(a) - rank(b) || a - b);
-          }
-          const found = await find(documents, {
-            knn: knn && {
-              field: V,
-              k: knn.k,
-              vector: new Float32Array(knn.target),
-              distanceName: 'd',
-            },
-            sortBy:
-              direction === 0 ? null : { kind: 'field', field: N, isDescending: direction < 0 },
-            offset,
-            limit,
-          });
-          expect(found).toMatchObject({
-            total: keys.length,
-            keys: keys.slice(offset, offset + limit),
-          });
-        },
-      ),
+      fc.property(documentsArb, options, async (documents, { knn, direction, offset, limit }) => {
+        let keys = [...documents.keys()];
+        if (knn) {
+          const away = (i: number) =>
+            documents[i]!.v!.reduce((sum, x, axis) => sum + (x - knn.target[axis]!) ** 2, 0);
+          keys = keys.filter((i) => documents[i]!.v);
+          keys = keys.sort((a, b) => away(a) - away(b)).slice(0, knn.k);
+        }
+        if (direction !== 0) {
+          const rank = (i: number) => direction * (documents[i]!.n?.[0] ?? direction * 1e308);
+          keys.sort((a, b) => rank(a) - rank(b) || a - b);
+        }
+        const found = await find(documents, {
+          knn: knn && {
+            field: V,
+            k: knn.k,
+            vector: new Float32Array(knn.target),
+            distanceName: 'd',
+          },
+          sortBy: direction === 0 ? null : { kind: 'field', field: N, isDescending: direction < 0 },
+          offset,
+          limit,
+        });
+        expect(found).toMatchObject({
+          total: keys.length,
+          keys: keys.slice(offset, offset + limit),
+        });
+      }),
     );
   });
 
@@ -277,7 +272,7 @@ describe('a search', () => {
       fc.integer({ min: -1e6, max: 1e6 }).map((n) => (n / 1e6) * max);
     const point = fc.record({ longitude: degrees(180), latitude: degrees(MAX_LATITUDE) });
     await fc.assert(
-      fc.asyncProperty(point, point, fc.nat(20), async (center, offset, zoom) => {
+      fc.property(point, point, fc.nat(20), async (center, offset, zoom) => {
         const longitude = ((center.longitude + offset.longitude / 2 ** zoom + 540) % 360) - 180;
         const latitude = Math.max(-85, Math.min(center.latitude + offset.latitude / 2 ** zoom, 85));
         const meters = distance(center, toPoint(toScore({ longitude, latitude })));

@@ -1,6 +1,6 @@
 /** Compares deep pages with a sort of all documents, and counts what finding them costs. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseSearch } from '../../../../src/kv/search/language/search-args.js';
 import { DEFAULT_BLOCK_LIMITS } from '../../../../src/storage/store/index/run/header.js';
@@ -71,7 +71,7 @@ describe('a page', () => {
       limit: fc.constantFrom(1, 10, 700),
     });
     await fc.assert(
-      fc.asyncProperty(options, async ({ shards, field, direction, offset, limit }) => {
+      fc.property(options, async ({ shards, field, direction, offset, limit }) => {
         const sortBy = field && ` SORTBY ${field} ${direction > 0 ? 'ASC' : 'DESC'}`;
         const search = parse(`* LIMIT ${offset} ${limit}${sortBy}`);
         const { total, hits } = await searchShards(search, () => [ONE, EVEN, SKEWED][shards]!);

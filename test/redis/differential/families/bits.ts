@@ -1,5 +1,5 @@
 /** Commands on the bits of strings, and HyperLogLogs. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   chunkOffset,
   type Family,

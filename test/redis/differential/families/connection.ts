@@ -1,5 +1,5 @@
 /** Connection and server commands whose replies are comparable across servers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   bytes,
   type Family,

@@ -1,5 +1,5 @@
 /** Commands on hashes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Family,
   float,

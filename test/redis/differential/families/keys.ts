@@ -1,5 +1,5 @@
 /** Commands on keys of any type. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
 import {
   epochMilliseconds,

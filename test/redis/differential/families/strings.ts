@@ -1,5 +1,5 @@
 /** Commands on strings. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   bytes,
   chunkOffset,

@@ -1,7 +1,7 @@
 /**
  * Transaction commands. The queued commands come from the other families, with keys in one slot.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Family, many, sameSlotKey } from '../arbitraries.js';
 
 export const TRANSACTIONS: Family = {

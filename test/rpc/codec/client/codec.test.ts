@@ -2,7 +2,7 @@
  * Checks the client codecs against protobufjs reflection over the .proto files, and fuzzes the
  * decoders.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
@@ -140,8 +140,8 @@ const described = (value: ReplyOrError) =>
   value instanceof RkvError ? [value.code, value.message, value.details] : value;
 
 describe('client frames', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(session, fc.array(request, { maxLength: 8 }), (name, requests) => {
         const frame = decodeClientFrame(encodeClientFrame(name, requests));
         expect(frame).toEqual({ session: name, requests });
@@ -149,8 +149,8 @@ describe('client frames', () => {
     );
   });
 
-  it('match kv.proto', () => {
-    fc.assert(
+  it('match kv.proto', async () => {
+    await fc.assert(
       fc.property(session, fc.array(request, { maxLength: 4 }), (name, requests) => {
         const encoded = encodeClientFrame(name, requests);
         const Frame = type('ClientFrame');
@@ -182,8 +182,11 @@ describe('client frames', () => {
     });
   });
 
-  it('are decoded in slices bounded by count and bytes', () => {
-    const value = { ...fc.sample(request, 1)[0]!, command: { name: 'get', database: 0, args: [] } };
+  it('are decoded in slices bounded by count and bytes', async () => {
+    const value = {
+      ...(await fc.sample(request, { numRuns: 1 }))[0]!,
+      command: { name: 'get', database: 0, args: [] },
+    };
     const small = new ClientFrameReader(encodeClientFrame('', new Array(10).fill(value)));
     expect(small.next(4).requests).toHaveLength(4);
     expect(small.next(40).requests).toHaveLength(6);
@@ -193,9 +196,12 @@ describe('client frames', () => {
     expect(large.next(10).requests).toHaveLength(3);
   });
 
-  it('are decoded in several slices if one request has very many fields', () => {
+  it('are decoded in several slices if one request has very many fields', async () => {
     const args = new Array(100_000).fill(Buffer.from('k'));
-    const wide = { ...fc.sample(request, 1)[0]!, command: { name: 'del', database: 0, args } };
+    const wide = {
+      ...(await fc.sample(request, { numRuns: 1 }))[0]!,
+      command: { name: 'del', database: 0, args },
+    };
     const unknownFields = Buffer.alloc(200_000, Buffer.from([0x78, 0]));
     const frame = encodeClientFrame('s'.repeat(16), [wide]);
     for (const bytes of [frame, Buffer.concat([unknownFields, frame])]) {
@@ -205,8 +211,8 @@ describe('client frames', () => {
     }
   });
 
-  it('throw only WireError on random input', () => {
-    fc.assert(
+  it('throw only WireError on random input', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         try {
           decodeClientFrame(garbage);
@@ -242,9 +248,11 @@ describe('client frames', () => {
   it.each([
     { first: 5, last: 4 },
     { first: 0, last: 256 },
-  ])('reject the bucket range %o', (buckets) => {
+  ])('reject the bucket range %o', async (buckets) => {
     const command = { name: 'dbsize', database: 0, args: [], buckets };
-    const frame = encodeClientFrame('', [{ ...fc.sample(request, 1)[0]!, command }]);
+    const frame = encodeClientFrame('', [
+      { ...(await fc.sample(request, { numRuns: 1 }))[0]!, command },
+    ]);
     expect(() => decodeClientFrame(frame)).toThrow(WireError);
   });
 
@@ -259,8 +267,8 @@ describe('client frames', () => {
 });
 
 describe('server frames', () => {
-  it('round-trip and match kv.proto', () => {
-    fc.assert(
+  it('round-trip and match kv.proto', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(safe, result), { maxLength: 6 }), (results) => {
         const frame = encodeResponses(
           results.map(([id, value]) => ({ id, result: value, size: sizeOfResult(value) })),
@@ -310,8 +318,8 @@ describe('server frames', () => {
     expect(copyWithin.mock.calls.length).toBeLessThan(5);
   });
 
-  it('throw only WireError on random input, and reject deep nesting', () => {
-    fc.assert(
+  it('throw only WireError on random input, and reject deep nesting', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         try {
           readResults(garbage);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ReplyWriter } from '../../../../src/redis/codec/reply-writer.js';
 import { RESP_SPECS } from '../../../../src/redis/commands/table.js';
@@ -37,9 +37,9 @@ function toJson(reply: Value, encoding: Encoding): unknown {
 
 it.each(['utf8', 'base64'] as const)(
   'formats %s results, wherever the replies are cut',
-  (encoding) => {
+  async (encoding) => {
     const outcomes = fc.array(fc.option(value, { nil: undefined }));
-    fc.assert(
+    await fc.assert(
       fc.property(outcomes, chunkBytes, (replies, size) => {
         const refusals = new Map(
           replies.flatMap((reply, i) => (reply === undefined ? [[i, 'ERR no'] as const] : [])),
@@ -67,8 +67,8 @@ it.each(['utf8', 'base64'] as const)(
   },
 );
 
-it('formats each message as one line, wherever it is cut', () => {
-  fc.assert(
+it('formats each message as one line, wherever it is cut', async () => {
+  await fc.assert(
     fc.property(fc.array(text, { maxLength: 3 }), chunkBytes, (lines, size) => {
       const payload = lines.join('\n');
       const message = ['message', 'news', payload].map((item) => Buffer.from(item));
@@ -82,14 +82,14 @@ it('formats each message as one line, wherever it is cut', () => {
   );
 });
 
-it('encodes short and long commands in order, and reserves their memory', () => {
+it('encodes short and long commands in order, and reserves their memory', async () => {
   const token = fc.oneof(
     text,
     text.map((string) => string.repeat(1000)),
     fc.integer(),
     fc.boolean(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(token, { minLength: 1 })), (commands) => {
       let reserved = 0;
       const checks = { needsOwnConnection: () => false, checkSize: () => null };

@@ -2,7 +2,7 @@
  * Conformance suite for `OrderedStore`. Disk-backed engines also pass `losePower`, which simulates
  * a power failure and reopens the store.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { OrderedStore, StoreIterator } from '../../../../src/storage/engine/ordered-store.js';
 
@@ -174,35 +174,32 @@ export function orderedStoreConformance(
       const key = fc.uint8Array({ minLength: 1, maxLength: 3 });
       const op = fc.record({ put: fc.boolean(), key, value: fc.uint8Array({ maxLength: 4 }) });
       await fc.assert(
-        fc.asyncProperty(
-          fc.array(fc.array(op, { maxLength: 8 }), { maxLength: 6 }),
-          async (all) => {
-            const model = new Map<string, string>();
-            for (const [known] of await drain(store.iterate(EVERYTHING), 100)) {
-              const batch = store.batch();
-              batch.del(bytes(known));
-              await batch.write();
-            }
-            for (const ops of all) {
-              const batch = store.batch();
-              for (const { put, key: raw, value } of ops) {
-                const name = Buffer.from(raw).toString('latin1');
-                if (name.startsWith('\xff')) continue;
-                if (put) {
-                  batch.put(Buffer.from(raw), Buffer.from(value));
-                  model.set(name, Buffer.from(value).toString('latin1'));
-                } else {
-                  batch.del(Buffer.from(raw));
-                  model.delete(name);
-                }
+        fc.property(fc.array(fc.array(op, { maxLength: 8 }), { maxLength: 6 }), async (all) => {
+          const model = new Map<string, string>();
+          for (const [known] of await drain(store.iterate(EVERYTHING), 100)) {
+            const batch = store.batch();
+            batch.del(bytes(known));
+            await batch.write();
+          }
+          for (const ops of all) {
+            const batch = store.batch();
+            for (const { put, key: raw, value } of ops) {
+              const name = Buffer.from(raw).toString('latin1');
+              if (name.startsWith('\xff')) continue;
+              if (put) {
+                batch.put(Buffer.from(raw), Buffer.from(value));
+                model.set(name, Buffer.from(value).toString('latin1'));
+              } else {
+                batch.del(Buffer.from(raw));
+                model.delete(name);
               }
-              if (batch.length > 0) await batch.write();
-              else await batch.abandon();
             }
-            const expected = [...model].sort(([a], [b]) => (a < b ? -1 : 1));
-            expect(await drain(store.iterate(EVERYTHING), 2)).toEqual(expected);
-          },
-        ),
+            if (batch.length > 0) await batch.write();
+            else await batch.abandon();
+          }
+          const expected = [...model].sort(([a], [b]) => (a < b ? -1 : 1));
+          expect(await drain(store.iterate(EVERYTHING), 2)).toEqual(expected);
+        }),
         { numRuns: 30 },
       );
     });

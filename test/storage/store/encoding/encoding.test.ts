@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../../src/common/bytes.js';
 import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../../src/common/integers.js';
@@ -56,8 +56,8 @@ const keyRecord = fc.record({
 });
 
 describe('key records', () => {
-  it('round-trip under any storage prefix', () => {
-    fc.assert(
+  it('round-trip under any storage prefix', async () => {
+    await fc.assert(
       fc.property(ref, keyRecord, fc.nat(1000), (keyRef, put, prefixId) => {
         const { record, meta } = encodeKeyRecord(prefix(prefixId), keyRef, put);
         const keyLength = dataKeyLength(keyRef.key.length);
@@ -74,8 +74,8 @@ describe('key records', () => {
     );
   });
 
-  it('are rejected if any bit after the storage prefix is flipped', () => {
-    fc.assert(
+  it('are rejected if any bit after the storage prefix is flipped', async () => {
+    await fc.assert(
       fc.property(ref, keyRecord, fc.nat(), (keyRef, put, where) => {
         const { record } = encodeKeyRecord(prefix(1), keyRef, put);
         const bit = 32 + (where % ((record.length - 4) * 8));
@@ -105,8 +105,8 @@ describe('key records', () => {
 });
 
 describe('auxiliary records', () => {
-  it('round-trip and are rejected if any bit is flipped', () => {
-    fc.assert(
+  it('round-trip and are rejected if any bit is flipped', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 7, maxLength: 30 }),
         bytes,
@@ -125,8 +125,8 @@ describe('auxiliary records', () => {
 });
 
 describe('keys', () => {
-  it('sort by bucket, then by expiry time', () => {
-    fc.assert(
+  it('sort by bucket, then by expiry time', async () => {
+    await fc.assert(
       fc.property(safe, safe, fc.nat(254), (a, b, bucket) => {
         const x = expiryKey(prefix(1), bucket, a, 0, 'k');
         const y = expiryKey(prefix(1), bucket, b, 0, 'k');
@@ -140,9 +140,9 @@ describe('keys', () => {
 });
 
 describe('digests and counts', () => {
-  it('a digest is a reversible sum modulo 2^52', () => {
+  it('a digest is a reversible sum modulo 2^52', async () => {
     const crcs = fc.array(fc.nat(0xffff_ffff), { maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 52n - 1n }), crcs, (start, all) => {
         let digest = Number(start);
         let exact = start;
@@ -230,8 +230,8 @@ describe('descriptors', () => {
     ),
   });
 
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(descriptor, (generated) => {
         const value = generated as unknown as Descriptor;
         expect(decodeDescriptor(encodeDescriptor(value))).toEqual(value);

@@ -1,5 +1,5 @@
 /** MEMORY USAGE must be the size of a string's records, and close to that of a collection's. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { storedBytes, totalBytes } from '../../../../src/storage/store/encoding/records.js';
 import type { KeyMeta } from '../../../../src/storage/store/types.js';
@@ -34,7 +34,7 @@ type Shard = Awaited<ReturnType<typeof openShard>>['shard'];
 
 it('counts a string and its expiry record', async () => {
   await fc.assert(
-    fc.asyncProperty(text, text, deadline, async (key, value, at) => {
+    fc.property(text, text, deadline, async (key, value, at) => {
       const { reported, bytes } = await measure((shard) => put(shard, key, value, at), key);
       expect(reported).toBe(bytes);
     }),

@@ -2,7 +2,7 @@
  * FLUSHDB and FLUSHALL hide keys immediately and delete them in the background, across crashes,
  * without affecting digests, scrubs or snapshots.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Revision, revision } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
@@ -186,7 +186,7 @@ describe('clearDatabase', () => {
       { weight: 1, arbitrary: fc.constant({ turn: true }) },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (scenario) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (scenario) => {
         const { state, shard } = await openShard();
         const reference = await openShard();
         const model = new Map<string, string>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { groupId, replicaId, revision, storagePrefix } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
@@ -776,7 +776,7 @@ it('agrees with a model under random writes, flushes, views and restarts', async
       markMemoryBytes: fc.constantFrom(1, 1e6),
     })
     .map((chosen) => ({ ...TINY_RUNS, ...chosen }));
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { minLength: 30, maxLength: 60 }),
     limits,
     async (steps, indexLimits) => {

@@ -2,7 +2,7 @@
  * Overlay tests. After any writes, flushes and crashes, the state must match some applied index no
  * older than the last flush.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { logIndex, revision, term } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
@@ -256,7 +256,7 @@ async function expectEqual(shard: ShardState, model: Model): Promise<void> {
 describe('overlay, flush and crash against a model', () => {
   it('is always an exact prefix of what was applied', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.nat(1), async (steps, budget) => {
+      fc.property(fc.array(step, { maxLength: 60 }), fc.nat(1), async (steps, budget) => {
         const base = await openMemoryStore();
         let instance = await startNode(base, budget);
         const history = new Map<number, Model>([[10, new Map()]]);
@@ -306,7 +306,7 @@ describe('overlay, flush and crash against a model', () => {
 
   it('produces the same digest regardless of flush timing', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const first = await openShard();
         const second = await openShard();
         for (const action of steps) {

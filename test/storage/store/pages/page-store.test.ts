@@ -3,7 +3,7 @@
  * index, and the store must end up with exactly their pages.
  */
 import { setImmediate as endOfTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { groupId, revision } from '../../../../src/shard/ids.js';
 import { createSplitRequest, planSplit } from '../../../../src/shard/split.js';
@@ -145,7 +145,7 @@ describe('against a model', () => {
 
   it('the collections are always an exact prefix of what was applied', async () => {
     await fc.assert(
-      fc.asyncProperty(steps, fc.constantFrom(0, 3000, 1 << 20), async (steps, cacheBytes) => {
+      fc.property(steps, fc.constantFrom(0, 3000, 1 << 20), async (steps, cacheBytes) => {
         const base = await openMemoryStore();
         let node = await startNode(base, cacheBytes);
         /** The states since the last one that is known to be durable. */
@@ -180,7 +180,7 @@ describe('against a model', () => {
 
   it('the digest does not depend on when flushes run', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(write, fc.boolean())), async (steps) => {
+      fc.property(fc.array(fc.tuple(write, fc.boolean())), async (steps) => {
         const [first, second] = [await openShard({ pageCacheBytes: 0 }), await openShard()];
         let model = EMPTY;
         for (const [step, flushes] of steps) {

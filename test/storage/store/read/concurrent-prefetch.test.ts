@@ -2,7 +2,7 @@
  * Prefetches that run concurrently with writes and flushes must never cache stale data, and must
  * finish on a busy node. The layers of the read path must agree after every step, also under faults.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { contains } from '../../../../src/shard/descriptor.js';
 import { type GroupId, groupId, type Revision, revision } from '../../../../src/shard/ids.js';
@@ -347,7 +347,7 @@ async function checkModel(
   const anySteps = fc.array(anyStep, { minLength, maxLength: 40 });
   let checked = 0;
   await fc.assert(
-    fc.asyncProperty(anySteps, waits, anyOptions, async (steps, turns, options) => {
+    fc.property(anySteps, waits, anyOptions, async (steps, turns, options) => {
       const harness = await Harness.open(turns, options);
       for (const key of KEYS) await harness.run({ kind: 'write', key, fields: ['f'], gone: false });
       await harness.run({ kind: 'awaitFlush' });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   commonIndexedPrefix,
@@ -32,9 +32,9 @@ describe('commonIndexedPrefix', () => {
     expect(commonPrefix('a:b:c:d:e:f', 'a:b:c:d:e:g')).toBe('a:b:c:d:');
   });
 
-  it('is a prefix of every key in the range', () => {
+  it('is a prefix of every key in the range', async () => {
     const any = fc.constantFrom(...KEYS);
-    fc.assert(
+    await fc.assert(
       fc.property(any, any, (first, second) => {
         const [from = first, to = second] = [first, second].sort(Buffer.compare);
         fc.pre(Buffer.compare(from, to) < 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Clock, systemClock } from '../../../../src/common/clock.js';
 import { replicaId, storagePrefix } from '../../../../src/shard/ids.js';
@@ -52,12 +52,12 @@ async function countLookups(
 }
 
 describe('KeyFilter', () => {
-  it('has no false negatives and few false positives', () => {
+  it('has no false negatives and few false positives', async () => {
     const keys = fc.uniqueArray(fc.string({ unit: 'binary-ascii', maxLength: 40 }), {
       minLength: 1,
       maxLength: 200,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(keys, fc.integer({ min: 0, max: 8000 }), (names, bytes) => {
         const filter = new KeyFilter(bytes, OWN);
         const all = names.map((name) => dataKey(OWN, name.length, 0, name));
@@ -73,10 +73,10 @@ describe('KeyFilter', () => {
     expect(falsePositives).toBeLessThan(500);
   });
 
-  it('indexes key prefixes up to the first few delimiters', () => {
+  it('indexes key prefixes up to the first few delimiters', async () => {
     const unit = fc.constantFrom('a', 'b', ':', '/');
     const keys = fc.array(fc.string({ unit, maxLength: 12 }), { minLength: 1, maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(keys, (names) => {
         const filter = new KeyFilter(2 ** 16, OWN);
         for (const name of names) filter.add(dataKey(OWN, 3, 0, name));
@@ -277,7 +277,7 @@ describe('a key that is written for the first time', () => {
       deadline: fc.option(fc.integer({ min: 1, max: 9 }), { nil: undefined }),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const store = await openMemoryStore();
         // One cache set and a tiny filter, to force constant eviction.
         const options = { store, keyCacheBytes: 600 };

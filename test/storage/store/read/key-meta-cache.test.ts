@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
@@ -31,14 +31,14 @@ const modelKey = (salt: number, { bucket, database, key }: KeyRef): string =>
   `${salt}/${bucket}/${database}/${key}`;
 
 describe('KeyMetaCache', () => {
-  it('returns what was put last, or nothing, and removes what it returns', () => {
+  it('returns what was put last, or nothing, and removes what it returns', async () => {
     const step = fc.record({
       salt: fc.integer({ min: 1, max: 2 }),
       ref: anyRef,
       isPut: fc.boolean(),
       meta: anyMeta,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 150 }),
         fc.integer({ min: 0, max: 4 }),
@@ -112,7 +112,7 @@ describe('cached key metadata', () => {
       expiresAt: fc.option(fc.integer({ min: 1, max: 50 })),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 120 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 120 }), async (steps) => {
         const { state, shard } = await openShard(TINY);
         const model = new Map<string, { size: number; expiresAt: number | null }>();
         for (const { kind, key: number, size, expiresAt } of steps) {

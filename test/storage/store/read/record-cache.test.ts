@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import {
@@ -11,14 +11,14 @@ const MIB = 1024 * 1024;
 const keyOf = (i: number): Buffer => Buffer.from(`key:${i}`);
 
 describe('RecordCache', () => {
-  it('returns the latest value or nothing, within its limit', () => {
+  it('returns the latest value or nothing, within its limit', async () => {
     const step = fc.record({
       key: fc.nat(40),
       size: fc.constantFrom(null, 0, 30, 30, 200, 1500, MAX_CACHED_RECORD_BYTES),
       limit: fc.constantFrom(8000, 8000, 8000, 8000, 8000, 8000, 7000, 3000),
       read: fc.nat(40),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 100, maxLength: 300 }), (steps) => {
         const cache = new RecordCache(8000, 1);
         const model = new Map<number, Buffer | null>();

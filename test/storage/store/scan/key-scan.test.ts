@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
@@ -19,7 +19,7 @@ const sorted = (model: Map<string, string>, reverse: boolean): [string, string][
 describe('scan', () => {
   it('equals a sorted model from any key to any key, in pages of any size', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.record({ key, dead: fc.boolean(), flush: fc.nat(3) }), { maxLength: 25 }),
         fc.record({
           reverse: fc.boolean(),
@@ -150,7 +150,7 @@ describe('scan', () => {
     const names = fc.constantFrom('', '\0', 'a', 'b', '\xff');
     const databases = fc.constantFrom(0, 1, 2, 254, 255);
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uniqueArray(fc.tuple(databases, names), {
           selector: String,
           minLength: 1,

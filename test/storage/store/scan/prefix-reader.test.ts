@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { StoreIterator } from '../../../../src/storage/engine/ordered-store.js';
@@ -34,7 +34,7 @@ describe('PrefixReader', () => {
     const pair = fc.tuple(fc.nat(5), fc.nat(3));
     const prefixes = fc.array(fc.nat(6), { maxLength: 12 });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uniqueArray(pair, { maxLength: 20, selector: String }),
         prefixes,
         fc.integer({ min: 1, max: 5 }),

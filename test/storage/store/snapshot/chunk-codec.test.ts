@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { MAX_BATCH_BYTES } from '../../../../src/api/limits.js';
 import { ChunkReader, ChunkWriter } from '../../../../src/storage/store/snapshot/chunk-codec.js';
@@ -12,11 +12,11 @@ it('carries a record as large as a write batch, such as a stored reply', () => {
   expect(reader.add(writer.end()!)).toHaveLength(1);
 });
 
-it('rejects every damaged chunk', () => {
+it('rejects every damaged chunk', async () => {
   const writer = new ChunkWriter();
   expect([...writer.add(Buffer.from('key'), Buffer.from('value'))]).toEqual([]);
   const valid = writer.end()!;
-  fc.assert(
+  await fc.assert(
     fc.property(mutationsOf([valid]), (chunk) => {
       expect(Array.isArray(new ChunkReader().add(chunk))).toBe(chunk.equals(valid));
     }),

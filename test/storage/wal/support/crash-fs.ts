@@ -326,7 +326,7 @@ function persist(inode: Inode, writes: readonly PendingWrite[]): void {
 function applyTornWrites(inode: Inode, prng: Prng): Buffer {
   let bytes: Buffer = Buffer.from(inode.durable);
   for (const { position, bytes: written } of inode.pending) {
-    for (let at = 0; at < written.length; ) {
+    for (let at = 0; at < written.length;) {
       const end = Math.min(
         written.length,
         SECTOR * (1 + Math.floor((position + at) / SECTOR)) - position,

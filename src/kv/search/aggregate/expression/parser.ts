@@ -77,7 +77,7 @@ function tokenAt(source: ByteKey, offset: number): Token {
 function tokenize(source: ByteKey): Token[] {
   if (source.length > MAX_EXPRESSION_BYTES) throw tooLarge(MAX_EXPRESSION_BYTES, 'bytes');
   const tokens: Token[] = [];
-  for (let offset = 0; offset < source.length; ) {
+  for (let offset = 0; offset < source.length;) {
     if (SPACE.test(source[offset]!)) offset++;
     else {
       if (tokens.length === MAX_TOKENS) throw tooLarge(MAX_TOKENS, 'tokens');

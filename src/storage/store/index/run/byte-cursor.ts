@@ -79,7 +79,7 @@ export class ByteCursor {
   skipVarints(count: number): void {
     const { buffer } = this;
     let { offset } = this;
-    for (let left = count; left > 0 && offset < buffer.length; )
+    for (let left = count; left > 0 && offset < buffer.length;)
       if (buffer[offset++]! < 0x80) left--;
     this.offset = offset;
   }

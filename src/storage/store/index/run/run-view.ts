@@ -132,7 +132,7 @@ export class RunView {
   async #sumLengths(bitmap: Bitmap): Promise<number> {
     const docs = bitsOf(bitmap);
     let sum = 0;
-    for (let i = 0; i < docs.length; ) {
+    for (let i = 0; i < docs.length;) {
       const block: NumberBlock = await this.run.numbers(SYSTEM_COLUMNS.length, docs[i]!);
       for (; i < docs.length && docs[i]! < block.end; i++)
         sum += block.values[docs[i]! - block.start]!;

@@ -135,7 +135,7 @@ export class Run {
     checkpoint?: Checkpoint,
   ): Promise<void> {
     const lastBlock = this.blocks(STREAMS.documents).length - 1;
-    for (let next = 0; next < keys.length; ) {
+    for (let next = 0; next < keys.length;) {
       const number = await this.#seek(STREAMS.documents, keys[next]!);
       const block = await this.table(STREAMS.documents, number);
       const last = block.names.at(-1)!;
@@ -297,7 +297,7 @@ export class Run {
     const blocks = this.#blocks(stream);
     const start = name.slice(0, MAX_FENCE_BYTES);
     let high = end;
-    for (let low = partitionPoint(high, (i) => blocks[i]!.fence < start); low < high; ) {
+    for (let low = partitionPoint(high, (i) => blocks[i]!.fence < start); low < high;) {
       const middle = (low + high) >>> 1;
       if ((await this.table(stream, middle)).names[0]! <= name) low = middle + 1;
       else high = middle;

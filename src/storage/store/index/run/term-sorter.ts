@@ -48,7 +48,7 @@ export class TermSorter {
     const spare = new Uint32Array(order.length);
     const offsets = new Uint32Array(DIGITS);
     const stack = [0, order.length, 0];
-    for (let work = 0; stack.length > 0; ) {
+    for (let work = 0; stack.length > 0;) {
       const depth = stack.pop()!;
       const end = stack.pop()!;
       const start = stack.pop()!;

@@ -1,7 +1,7 @@
 /** Whatever goes into a run comes out of it, also after a merge, and wherever its blocks end. */
 
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runToEnd } from '../../../../../src/common/steps.js';
 import type { Revision } from '../../../../../src/shard/ids.js';
@@ -182,7 +182,7 @@ async function merge(inputs: readonly MergeInput[], blockLimits: BlockLimits): P
 }
 
 it('returns the documents that it was built from', async () => {
-  const property = fc.asyncProperty(documents, limits, name, async (models, blockLimits, probe) => {
+  const property = fc.property(documents, limits, name, async (models, blockLimits, probe) => {
     const { run } = runToEnd(memoryRun(models.map(analyze), blockLimits));
     await expectHolds(run, models, probe);
   });
@@ -190,7 +190,7 @@ it('returns the documents that it was built from', async () => {
 });
 
 it('returns the documents that a merge has kept', async () => {
-  const property = fc.asyncProperty(documents, limits, name, async (models, blockLimits, probe) => {
+  const property = fc.property(documents, limits, name, async (models, blockLimits, probe) => {
     fc.pre(models.some(({ isKept }) => isKept));
     const inputs: MergeInput[] = [];
     for (const number of new Set(models.map(({ input }) => input))) {
