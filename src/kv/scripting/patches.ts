@@ -4,7 +4,7 @@
  *
  * @see docs/internals/execution.md#lua
  */
-import { NO_RESULT, OP } from './opcodes.js';
+import { NO_RESULT, OP, PREFIXED_OP } from './opcodes.js';
 
 /** Replaces a sequence of bytes that occurs exactly once in the module. */
 interface Patch {
@@ -18,11 +18,6 @@ const assemble = (...code: Code[]): Buffer =>
   Buffer.concat(
     code.map((part) => (typeof part === 'number' ? Buffer.of(part) : assemble(...part))),
   );
-
-const append = (anchor: Code, added: Code): Patch => ({
-  from: assemble(anchor),
-  to: assemble(anchor, added),
-});
 
 function signedLeb128(value: bigint): Code {
   const low = Number(value & 0x7fn);
@@ -51,9 +46,9 @@ function reserveNamedParameters(): Patch {
   };
 }
 
-/** Lowers the initial memory from 256 pages to 80, so that more interpreters fit in the pool. */
+/** Lowers the initial memory from 321 pages to 80, so that more interpreters fit in the pool. */
 const LESS_INITIAL_MEMORY: Patch = {
-  from: Buffer.from('01018002808002', 'hex'),
+  from: Buffer.from('0101c102808002', 'hex'),
   to: Buffer.from('010150808002', 'hex'),
 };
 
@@ -79,9 +74,9 @@ const HASH_MULTIPLIER = 0x9e3779b97f4a7c15n;
  * }
  * ```
  */
-function hashWholeStrings(): Patch[] {
+function hashWholeStrings(): Patch {
   // The function's locals.
-  const [text, length, remaining, hash, skippedBytes, stride] = [1, 2, 3, 4, 5, 7];
+  const [text, length, remaining, hash, skippedBytes, stride] = [1, 2, 3, 5, 4, 6];
   const mix = [i64(HASH_MULTIPLIER), OP.i64Mul, i64(32n), OP.i64Rotl];
   const block = [get(text), get(remaining), OP.i32Add];
   const hashBlocks = [
@@ -93,34 +88,35 @@ function hashWholeStrings(): Patch[] {
     [mix, OP.i32WrapI64, set(hash)],
     [OP.br, 1, OP.end, OP.end],
   ];
-  return [
-    {
-      from: assemble(get(length), i32(5), OP.i32ShrU, OP.localTee, skippedBytes),
-      to: assemble(i32(0), OP.localTee, skippedBytes),
-    },
-    append([i32(-1), OP.i32Xor, set(stride), get(length), set(remaining)], hashBlocks),
+  const initialize = [
+    [OP.localTee, skippedBytes, i32(-1), OP.i32Xor, set(stride)],
+    [get(length), OP.localTee, remaining, set(hash)],
   ];
+  return {
+    from: assemble(get(length), i32(5), OP.i32ShrU, initialize),
+    to: assemble(i32(0), initialize, hashBlocks),
+  };
 }
 
 /**
- * Makes `lua_tointeger` return the highest integer for a number of 2^31 or more, instead of the lowest.
- * No string is that long, so a position such as 2^53 then means "beyond the end", as with 64 bits.
+ * Makes `lua_tointeger` return the lowest integer for NaN, as x86-64 does, instead of 0. Other numbers
+ * saturate, so a position such as 2^53 means "beyond the end", as with 64 bits.
  */
-function saturateIntegers(): Patch {
-  const [frame, number] = [2, 3];
-  const ifInRange = [get(number), OP.i32TruncF64S, OP.br, 1, OP.end];
-  const isPositive = [get(number), OP.f64Const, Array(8).fill(0), OP.f64Gt];
-  const [lowest, highest] = [i32(-(2 ** 31)), i32(2 ** 31 - 1)];
+function convertNanToLowestInteger(): Patch {
+  const [value, frame] = [1, 2];
+  const number = [get(value), OP.f64Load, 3, 0];
+  const truncated = [number, OP.prefix, PREFIXED_OP.i32TruncSatF64S];
+  const isNotNan = [number, number, OP.f64Eq];
   const epilogue = [OP.end, get(frame), i32(16)];
   return {
-    from: assemble(ifInRange, lowest, epilogue),
-    to: assemble(ifInRange, highest, lowest, isPositive, OP.select, epilogue),
+    from: assemble(truncated, epilogue),
+    to: assemble(truncated, i32(-(2 ** 31)), isNotNan, OP.select, epilogue),
   };
 }
 
 export const PATCHES: readonly Patch[] = [
   reserveNamedParameters(),
   LESS_INITIAL_MEMORY,
-  ...hashWholeStrings(),
-  saturateIntegers(),
+  hashWholeStrings(),
+  convertNanToLowestInteger(),
 ];

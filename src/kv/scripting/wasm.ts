@@ -9,7 +9,7 @@ import { assert } from '../../common/assert.js';
 import { putLatin1 } from '../../common/bytes.js';
 import { TxnAbortedError } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
-import { addMetering } from './metering.js';
+import { addMetering, BYTES_PER_FUEL } from './metering.js';
 import { PATCHES } from './patches.js';
 
 // TypeScript declares WebAssembly only in its DOM library.
@@ -68,8 +68,8 @@ interface EmscriptenApi {
   emscripten_stack_init(): void;
   malloc(bytes: number): number;
   free(pointer: number): void;
-  stackSave(): number;
-  stackRestore(pointer: number): void;
+  emscripten_stack_get_current(): number;
+  _emscripten_stack_restore(pointer: number): void;
   setThrew(threw: number, value: number): void;
 }
 
@@ -83,11 +83,10 @@ const OUT_OF_MEMORY = new TxnAbortedError(
   'TOO_LARGE',
 );
 
-/** Reusing an import of the right type avoids renumbering the functions. Only Lua's own `os.clock` needs it. */
-const REFUEL_IMPORT = '_emscripten_get_now_is_monotonic';
+/** Reusing an import of the right type avoids renumbering the functions. Only the hidden `os.remove` needs it. */
+const REFUEL_IMPORT = '__syscall_rmdir';
 /** One unit of fuel, roughly one Lua instruction, costs one step of the execution budget. */
 const FUEL_PER_REFILL = 4096;
-const COPIED_BYTES_PER_STEP = 32;
 const LONGJMP_STEPS = 1500;
 
 /** Thrown through the WebAssembly frames to implement Lua's errors. */
@@ -97,18 +96,19 @@ const LONGJMP = Symbol('longjmp');
 const ADAPTER_HEX = '0061736d0100000001060160017f017f02070101650166000007050101660000';
 
 function instrument(binary: Buffer, refuelFunction: number): Buffer {
-  let applied = 0;
-  const instrumented = addMetering(binary, refuelFunction, (content) =>
+  for (const { from } of PATCHES) {
+    const start = binary.indexOf(from);
+    const occursOnce = start >= 0 && start === binary.lastIndexOf(from);
+    assert(occursOnce, 'the patches must match the build of Lua');
+  }
+  return addMetering(binary, refuelFunction, (content) =>
     PATCHES.reduce((bytes, { from, to }) => {
       const start = bytes.indexOf(from);
       if (start < 0) return bytes;
-      applied++;
       const rest = bytes.subarray(start + from.length);
       return Buffer.concat([bytes.subarray(0, start), to, rest]);
     }, content),
   );
-  assert(applied === PATCHES.length, 'the patches must match the build of Lua');
-  return instrumented;
 }
 
 /** Checks a value that was read from an interpreter's memory. */
@@ -198,7 +198,7 @@ export class LuaInstance {
   }
 
   /** Accounts for using a region of the heap. A negative length would otherwise refund steps. */
-  chargeRegion(pointer: number, length: number, bytesPerStep = COPIED_BYTES_PER_STEP): void {
+  chargeRegion(pointer: number, length: number, bytesPerStep = BYTES_PER_FUEL): void {
     verify(pointer >= 0 && length >= 0 && pointer + length <= this.heap.length);
     this.charge(length / bytesPerStep);
   }
@@ -227,17 +227,13 @@ export class LuaInstance {
 
   #imports(): Record<string, (a: number, b: number, c: number) => unknown> {
     return {
-      [REFUEL_IMPORT]: () => {
-        this.charge(FUEL_PER_REFILL);
+      [REFUEL_IMPORT]: (missingFuel) => {
+        // A corrupt interpreter can pass any value, and a negative one would refund steps.
+        this.charge((missingFuel >>> 0) + FUEL_PER_REFILL);
         return FUEL_PER_REFILL;
       },
       // An error code leaves the environment empty.
       environ_sizes_get: () => 1,
-      emscripten_memcpy_js: (target, source, length) => {
-        this.chargeRegion(source, length);
-        verify(target >= 0 && target + length <= this.heap.length);
-        this.heap.copyWithin(target, source, source + length);
-      },
       emscripten_resize_heap: (requestedBytes) => {
         const bytes = Math.ceil((requestedBytes >>> 0) / GROWTH_BYTES) * GROWTH_BYTES;
         this.#meter()?.checkSize(bytes - this.idleBytes, bytes - this.heap.length);
@@ -252,12 +248,12 @@ export class LuaInstance {
         throw LONGJMP;
       },
       invoke_vii: (pointer, first, second) => {
-        const stackPointer = this.api.stackSave();
+        const stackPointer = this.api.emscripten_stack_get_current();
         try {
           this.api.__indirect_function_table.get(pointer)(first, second);
         } catch (thrown) {
           if (thrown !== LONGJMP) throw thrown;
-          this.api.stackRestore(stackPointer);
+          this.api._emscripten_stack_restore(stackPointer);
           this.api.setThrew(1, 0);
         }
       },

@@ -41,6 +41,13 @@ it.each([33, 64, 65, 130])('hashes every byte of a string of %d', (length) => {
   }
 });
 
+it('charges for copying a string', () => {
+  // Lua copies the operands into a buffer, hashes it, and copies it into the new string.
+  const passes = stepsPerItem('local s = pad .. i', 100) / (2 ** 15 / 32);
+  expect(passes).toBeGreaterThan(3);
+  expect(passes).toBeLessThan(4);
+});
+
 it('keeps a script with values of several megabytes on the event loop', () => {
   const value = Buffer.alloc(2 * 2 ** 20, 'x');
   expect(new MemoryKeyspace().run('eval', "return #(ARGV[1] .. 'y')", 0, value)).toBe(

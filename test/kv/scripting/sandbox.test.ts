@@ -115,6 +115,17 @@ describe('values', () => {
     expect(run("return redis.call('echo', 1700000000123*4096+1)")).toBe('6963200000503809');
   });
 
+  it.each([
+    ["('hello'):sub(2, 2^53)", 'ello'],
+    ["('hello'):sub(-2^53, 2)", 'he'],
+    ["('hello'):sub(1, 0/0)", ''],
+    ['select(2, pcall(table.concat, {}, "", 0/0))', expect.stringContaining('index -2147483648')],
+    ["select('#', unpack({1}, 0/0, 0/0))", 1],
+    ["('%c%c%c'):format(65, 2^31, 2^32 + 66)", 'A'],
+  ])('converts the number in %s to an integer', (expression, expected) => {
+    expect(run(`return ${expression}`)).toEqual(expected);
+  });
+
   it('reports wall-clock time', () => {
     keyspace.wallOffsetMs = 1234;
     expect(run("return redis.call('time')")).toEqual(['1800000001', '234000']);

@@ -62,6 +62,7 @@ it.each<[string, string, RegExp]>([
   ['CVE-2025-46817: a wide range', 'unpack({1}, -2, 2^31 - 1)', /too many results/],
   // C converts NaN to the lowest integer.
   ['CVE-2025-46817: NaN', 'unpack({1}, 0/0, 1)', /too many results/],
+  ['CVE-2025-46817: NaN as text', "unpack({1}, 'nan')", /too many results/],
   ['CVE-2025-46817: the lowest index', 'unpack({1}, -2^31, 0)', /too many results/],
   [
     'CVE-2021-43519: nested coroutines',

@@ -17,15 +17,21 @@ const DECIMAL = /^-?\d+(?:\.\d+)?$/;
 const MAX_DECIMAL_LENGTH = 20;
 const DIRECTIVE = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.)/gs;
 
+const isNan = (lua: LuaStack, index: number): boolean =>
+  lua.type(index) !== 'nil' && Number.isNaN(lua.number(index));
+
 export function baseOverrides(original: Originals): Library {
   const [unpack, pcall, tonumber] = [original('unpack'), original('pcall'), original('tonumber')];
   return {
-    // The original overflows when it computes the number of results.
+    // The original overflows when it computes the number of results, and then writes beyond the stack.
+    // Its own check relies on signed overflow, so the C compiler has removed it.
     unpack(lua) {
       if (lua.type(1) !== 'table') return unpack(lua);
       const [first, last] = [lua.integer(2, 1), lua.integer(3, lua.length(1))];
       if (first > last) return 0;
-      if (last - first >= MAX_RESULTS || first < -INT32_MAX || last > INT32_MAX)
+      // `lua.integer` converts NaN to 0, but the original converts it to the lowest integer.
+      const startsTooLow = first < -INT32_MAX || (isNan(lua, 2) && !isNan(lua, 3));
+      if (last - first >= MAX_RESULTS || startsTooLow || last > INT32_MAX)
         lua.fail('too many results to unpack');
       return unpack(lua);
     },
@@ -86,6 +92,11 @@ function preformatLongs(lua: LuaStack): void {
   for (const directive of template.matchAll(DIRECTIVE)) {
     lua.charge(VALUE_STEPS);
     if (directive[0] !== '%%') index++;
+    // On x86-64, a number beyond the range of an `int` becomes the character 0. WebAssembly makes it 255.
+    if (directive[4] === 'c' && lua.number(index) >= 2 ** 31) {
+      lua.push(0);
+      lua.replace(index);
+    }
     if (RADIX[directive[4] as string] === undefined) continue;
     const value = lua.number(index);
     if (value >= 0 && value <= INT32_MAX) continue;
