@@ -203,6 +203,7 @@ export class RedisWorkloadClient implements WorkloadClient {
       ...splitAddress(address),
       ...this.#options,
       replyMapping: 'legacy',
+      maintNotifications: 'disabled',
     });
     this.#connection = connection.on('error', () => undefined);
     // This includes logging in. A restarted node cannot check passwords until it has loaded the users.
