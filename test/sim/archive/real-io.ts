@@ -13,13 +13,13 @@ export function waitForRealIo(cluster: Cluster): void {
   function track<Self>(
     prototype: Self,
     method: keyof Self & string,
-    toEnd: (self: Self, result: unknown) => unknown,
+    toEnd: (self: Self, result: unknown, args: unknown[]) => unknown,
   ): void {
     const methods = prototype as Record<string, (...args: unknown[]) => unknown>;
     const original = methods[method]!;
     const spy = vi.spyOn(methods, method).mockImplementation(function (this: Self, ...args) {
       const result = original.apply(this, args);
-      const end: Promise<unknown> = Promise.allSettled([toEnd(this, result)]).then(() =>
+      const end: Promise<unknown> = Promise.allSettled([toEnd(this, result, args)]).then(() =>
         pending.delete(end),
       );
       pending.add(end);
@@ -29,9 +29,15 @@ export function waitForRealIo(cluster: Cluster): void {
   }
   for (const method of ['check', 'push', 'peek', 'shift'] as const)
     track(SegmentSpool.prototype, method, (_, result) => result);
-  // `deflate` and `inflate` each end a stream, and the two classes share a parent.
+  // `deflate` and `inflate` each create a stream, listen for its errors, and close it when they are
+  // done. The two classes share a parent.
   const zlib: Transform = Object.getPrototypeOf(Object.getPrototypeOf(createDeflate().destroy()));
-  track(zlib, 'end', (stream) => new Promise((resolve) => stream.once('close', resolve)));
+  track(
+    zlib,
+    'on',
+    (stream, _, [event]) =>
+      event === 'error' && new Promise((resolve) => stream.once('close', resolve)),
+  );
 
   const run = cluster.run.bind(cluster);
   cluster.run = async (until, stop = () => false) => {
