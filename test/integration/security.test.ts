@@ -202,14 +202,14 @@ function openSession(address: string): http2.ClientHttp2Session {
 }
 
 describe('HTTP', () => {
+  const preconditionAfter = (headers: number) =>
+    `Content-Length: 5\r\n${'a:b\r\n'.repeat(headers)}If-Match: *\r\n`;
+
   it.each([
     ['both length headers', 400, 'Content-Length: 5\r\nTransfer-Encoding: chunked\r\n'],
     ['two lengths', 400, 'Content-Length: 5\r\nContent-Length: 0\r\n'],
-    [
-      'a precondition after 3,000 headers',
-      413,
-      `Content-Length: 5\r\n${'a:b\r\n'.repeat(3000)}If-Match: *\r\n`,
-    ],
+    ['a precondition after 300 headers', 413, preconditionAfter(300)],
+    ['a precondition after 3,000 headers', 431, preconditionAfter(3000)],
   ])('rejects %s', async (_, status, headers) => {
     const request = `PUT /v1/kv/smuggled HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n${headers}\r\n0\r\n\r\n`;
     expect(await text(dial('http', request))).toContain(`HTTP/1.1 ${status}`);

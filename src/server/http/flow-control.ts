@@ -272,7 +272,7 @@ export class Connections {
   }
 }
 
-/** Far below the count at which Node silently drops headers, such as a write's precondition. */
+/** Bounds the memory of a request's headers. Node.js itself refuses more than 1,000, with 431. */
 const MAX_HEADERS = 200;
 /** A smaller body is read before it is rejected, so that the client is sure to get the response. */
 const EARLY_REJECTION_BYTES = 256 * 1024;
