@@ -16,7 +16,7 @@ const UNUSED_PACKAGES = [
 ];
 
 /** The library's dependencies that have no CommonJS build. */
-const ESM_ONLY_PACKAGES = ['@peculiar/x509', 'execa', 'tinyqueue'];
+const ESM_ONLY_PACKAGES = ['@peculiar/x509', 'd3-time-format', 'execa', 'tinyqueue'];
 
 const manifest: {
   dependencies: Record<string, string>;

@@ -1,4 +1,5 @@
 /** Checks the license, and that `npm ci` installs only pinned packages with reviewed scripts. */
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -67,6 +68,16 @@ describe('package-lock.json', () => {
 it('has one executable, which Node.js runs directly', () => {
   expect(manifest.bin).toEqual({ rkv: './bin/run.js' });
   expect(readFileSync(join(ROOT, manifest.bin.rkv), 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/);
+});
+
+it('requires no ES module in its CommonJS build, since Jest could not load one', () => {
+  const bundle = readFileSync(join(ROOT, 'dist/cjs/library.cjs'), 'utf8');
+  const required = Object.keys(manifest.dependencies).filter((name) =>
+    bundle.includes(`require("${name}")`),
+  );
+  expect(required).toContain('level');
+  const script = 'for (const name of process.argv.slice(1)) require(name)';
+  execFileSync(process.execPath, ['--no-require-module', '-e', script, ...required], { cwd: ROOT });
 });
 
 it('ships the classic-level version that read views depend on', () => {
