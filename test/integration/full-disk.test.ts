@@ -155,7 +155,7 @@ it('restarts a cluster on a nearly full disk and names the affected nodes', {
   const { name, nodes } = await sandbox.up(['--data-dir', disk]);
   const rkv = (...args: string[]) => sandbox.rkv([...args, '--cluster', name]);
   const allNodesWarning =
-    /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n(dashboard: .*\n)?$/;
+    /^warning: disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*; writes that add data are rejected.*\n(dashboard: .*\n)?$/;
   expect(await rkv('set', 'k', 'v')).toMatchObject({ code: 0 });
   expect(await rkv('set', 'lock', 'v')).toMatchObject({ code: 0 });
   await volume.fillUntil(140 * MIB);
