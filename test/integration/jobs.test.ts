@@ -192,11 +192,13 @@ describe('jobs on four nodes', () => {
     const writers = startWriters(client, 8, { valueBytes: 4096, prefix: 'dying' });
     await waitFor('some writes', () => writers.acknowledged.size > 500);
     const { leader } = (await client.admin.status()).shards[0] ?? expect.fail('no shard');
-    const job = await client.admin.startJob({ kind: 'move', shard: 1, from: 2, to: 1 });
-    kill(pidOf(1));
-    kill(pidOf(leader ?? 2));
+    const { nodes } = await shard(1);
+    const [from, to] = [nodes[0]!, [1, 2, 3, 4].find((id) => !nodes.includes(id))!];
+    const job = await client.admin.startJob({ kind: 'move', shard: 1, from, to });
+    kill(pidOf(to));
+    kill(pidOf(leader ?? from));
     expect(await cluster.rkv('job', 'watch', `${job.id}`)).toMatchObject({ code: 0, stderr: '' });
-    expect((await shard(1)).nodes).toEqual([1, 3, 4]);
+    expect((await shard(1)).nodes).toEqual([...nodes.slice(1), to].sort());
     await writers.stop();
     expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
