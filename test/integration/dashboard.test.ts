@@ -556,7 +556,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await health('degraded');
   });
 
-  it('reports the loss of its own node and reconnects', { tags: ['nightly'] }, async () => {
+  it('reports the loss of its own node and reconnects', async () => {
     redis.disconnect();
     await sandbox.rkv(['cluster', 'kill', '1', '--name', cluster.name]);
     await health('disconnected');
