@@ -221,6 +221,8 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     tags: ['nightly'],
   }, async () => {
     await eventually('ALERTS{severity="critical"}').toEqual([]);
+    // The shards and the metadata group.
+    const groups = (await client.admin.status()).shards.length + 1;
     await cluster.rkv('shard', 'transfer', '1', '--to', '2');
     await sandbox.rkv(['cluster', 'kill', '2', '--name', cluster.name]);
     await eventually('count(ALERTS{alertname="RkvPeerUnreachable"})').toEqual([2]);
@@ -228,7 +230,8 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     expect(await query('ALERTS{alertname="RkvQuorumLost"}')).toEqual([]);
 
     await sandbox.rkv(['cluster', 'kill', '3', '--name', cluster.name]);
-    // Three shards and the metadata group.
-    await eventually('count(ALERTS{alertname="RkvQuorumLost",alertstate="firing"})').toEqual([4]);
+    await eventually('count(ALERTS{alertname="RkvQuorumLost",alertstate="firing"})').toEqual([
+      groups,
+    ]);
   });
 });
