@@ -43,6 +43,8 @@ export class ByteWriter {
   buffer: Buffer;
   /** Where the next byte goes. */
   offset = 0;
+  /** Receives the size of a larger buffer before it is allocated, and may throw to prevent that. */
+  beforeGrowth: ((bytes: number) => void) | null = null;
   readonly #isGrowable: boolean;
 
   /**
@@ -59,7 +61,9 @@ export class ByteWriter {
     const needed = this.offset + bytes;
     if (needed <= this.buffer.length) return;
     assert(this.#isGrowable, 'encoded size exceeds the computed size');
-    const larger = Buffer.allocUnsafeSlow(Math.max(needed + TRAILER_BYTES, this.buffer.length * 2));
+    const size = Math.max(needed + TRAILER_BYTES, this.buffer.length * 2);
+    this.beforeGrowth?.(size);
+    const larger = Buffer.allocUnsafeSlow(size);
     this.buffer.copy(larger, 0, 0, this.offset);
     this.buffer = larger;
   }

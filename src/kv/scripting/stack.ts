@@ -163,12 +163,15 @@ export class LuaStack {
 
   /** Pushes the bytes that `write` produces as a string. `write` must not run Lua code. */
   pushWritten(write: (out: ByteWriter) => void): 1 {
+    // Doubling a large buffer takes hundreds of megabytes at once, and the copy cannot be interrupted.
+    builder.beforeGrowth = (bytes) => this.#instance.reserveTemporary(bytes);
     try {
       write(builder);
       return this.push(builder.buffer.subarray(0, builder.offset));
     } finally {
       builder.reset();
-      // The span would keep the memory of a discarded interpreter alive.
+      // These would keep the memory of a discarded interpreter alive.
+      builder.beforeGrowth = null;
       span.set(EMPTY_BYTES);
     }
   }

@@ -209,13 +209,17 @@ export class LuaInstance {
     this.#meter()?.checkSize(this.hostBytes, bytes);
   }
 
+  /** Call before allocating a copy of data that is accounted for already. */
+  reserveTemporary(bytes: number): void {
+    this.#meter()?.checkSize(0, bytes);
+  }
+
   /** Copies bytes or latin1 text into the heap. Call `release` before the next copy. */
   copyIn(data: Uint8Array | string): number {
     const pointer = data.length <= PAGE_BYTES ? this.#scratch : this.api.malloc(data.length);
     this.chargeRegion(pointer, data.length);
     // V8 flattens concatenated text into a copy.
-    if (typeof data === 'string' && pointer !== this.#scratch)
-      this.#meter()?.checkSize(0, data.length);
+    if (typeof data === 'string' && pointer !== this.#scratch) this.reserveTemporary(data.length);
     if (typeof data === 'string') putLatin1(this.heap, pointer, data);
     else this.heap.set(data, pointer);
     return pointer;

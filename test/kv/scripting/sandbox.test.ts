@@ -197,6 +197,21 @@ describe('limits', () => {
     expectAbort(script, /^-ERR memory limit/);
   });
 
+  it.each(['cjson.encode', 'cmsgpack.pack'])(
+    'reserves the buffer of %s before it doubles',
+    (encode) => {
+      const MIB = 2 ** 20;
+      let largest = 0;
+      const allocate = (bytes: number) => {
+        largest = Math.max(largest, bytes);
+      };
+      keyspace.budget = { ...longBudget({ bytes: 40 * MIB }), allocate };
+      const script = `local s, t = ('x'):rep(2^20), {} for i = 1, 99 do t[i] = s end ${encode}(t)`;
+      expectAbort(script, /^-ERR memory limit/);
+      expect(largest).toBeGreaterThanOrEqual(32 * MIB);
+    },
+  );
+
   it('leaves the event loop for more memory', () => {
     const script = "local s = 'x' for i = 1, 26 do s = s .. s end return #s";
     keyspace.budget = { ...SHORT_BUDGET, steps: Infinity };

@@ -31,6 +31,7 @@ const BOMBS = [
   "local s = ('x'):rep(2^16) while true do redis.call('rpush', KEYS[1], s) end",
   `${REPEATED} return t`,
   `${REPEATED} return #cmsgpack.pack(t)`,
+  `${REPEATED} return #cjson.encode(t)`,
 ];
 
 /** Every bomb is stopped and writes nothing, while scripts that only fit in turn all complete. */
