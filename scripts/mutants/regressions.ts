@@ -330,4 +330,17 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'regression: a long command divides a string that a scan could return',
+    edits: [
+      {
+        file: 'src/cluster/txn/long/chunks.ts',
+        find: 'bytes > MAX_STRING_CHUNK_BYTES',
+        replace: 'builder.cost * BYTES_PER_COST > MAX_STRING_CHUNK_BYTES',
+      },
+    ],
+    caughtBy: [
+      { file: 'test/cluster/txn/long/chunks.test.ts', test: 'keeps a new chunked string' },
+    ],
+  },
 ];

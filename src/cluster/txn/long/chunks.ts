@@ -26,11 +26,11 @@ const SCATTERED_EDIT_COST = 8;
 const MAX_NEIGHBOR_DISTANCE = 8;
 const BYTES_PER_COST = 128;
 /**
- * The cost at which even a string's edits are divided. Writing a string of `MAX_VALUE_BYTES` stays
- * below it. A script that overwrites the same string many times can exceed it, and its edits might
- * otherwise not fit in one log entry.
+ * The size at which even a string's edits are divided, counting `BYTES_PER_COST` for each edit. Writing
+ * a string of `MAX_VALUE_BYTES` stays below it. A script that overwrites the same string many times can
+ * exceed it, and its edits might otherwise not fit in one log entry.
  */
-const MAX_STRING_COST = (1.25 * MAX_VALUE_BYTES) / BYTES_PER_COST;
+const MAX_STRING_CHUNK_BYTES = 1.25 * MAX_VALUE_BYTES;
 
 /** Collects one bucket's next chunk. */
 class ChunkBuilder {
@@ -164,17 +164,20 @@ function* addTree(builder: ChunkBuilder, id: KeyId, mutation: TreeMutation): Gen
   let remaining = mutation;
   let edits: TreeEdit[] = [];
   let lastIndex = 0;
+  let bytes = builder.cost * BYTES_PER_COST;
   for (const edit of shortestEdits(mutation)) {
-    const isFull = isDivisible ? builder.isFull : builder.cost > MAX_STRING_COST;
+    const isFull = isDivisible ? builder.isFull : bytes > MAX_STRING_CHUNK_BYTES;
     if (isFull && edits.length > 0) {
       builder.add(id, partial(remaining, edits));
       yield* builder.take();
       remaining = { ...mutation, base: mutation.ref };
       edits = [];
+      bytes = 0;
     }
     const { index, cells } = edit;
     const isNeighbor = cells === undefined && Math.abs(index - lastIndex) <= MAX_NEIGHBOR_DISTANCE;
     builder.cost += (isNeighbor ? 1 : SCATTERED_EDIT_COST) + insertedBytes(edit) / BYTES_PER_COST;
+    bytes += BYTES_PER_COST + insertedBytes(edit);
     lastIndex = index;
     edits.push(edit);
   }
