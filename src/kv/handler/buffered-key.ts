@@ -12,8 +12,14 @@ import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../commo
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import { CELL_OVERHEAD_BYTES, countCells } from '../../storage/tree/cells.js';
-import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
+import { CELL_OVERHEAD_BYTES, countCells, inlineCells } from '../../storage/tree/cells.js';
+import {
+  CHUNK_BYTES,
+  clipSegment,
+  joinSegments,
+  patchChunks,
+  readSegments,
+} from '../../storage/tree/chunks.js';
 import type { ElementView } from '../../storage/tree/element-view.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
 import { appendEdit, insertedBytes, type Tree, type TreeEdit } from '../../storage/tree/tree.js';
@@ -652,8 +658,18 @@ export class BufferedKey implements Key {
 
   #writeChunks(patch: Patch): void {
     this.#txn.charge(ELEMENT_LOOKUP_STEPS + patch.bytes.length / BYTES_PER_STEP);
-    for (const chunk of patchChunks(this.#tree() as Tree, patch))
-      this.#editByName(chunk.name, chunk.exists, chunk.value);
+    const tree = this.#tree() as Tree;
+    for (const { name, exists, value } of patchChunks(tree, patch)) {
+      if (value?.length !== CHUNK_BYTES || tree.rank(name) < tree.count)
+        this.#editByName(name, exists, value);
+      else {
+        // A full chunk fills a leaf. Inserted as an element, it would be copied into the last leaf, split
+        // off again, and checksummed twice.
+        const element = { name, value };
+        const steps = editSteps(appendEdit(element, tree.count));
+        this.#edit(appendEdit(inlineCells([element]), tree.count), steps);
+      }
+    }
   }
 
   #editByName(name: ByteKey, exists: boolean, value: Uint8Array | null): void {
