@@ -4,6 +4,7 @@ import { partitionPoint } from '../../common/binary-search.js';
 import {
   decodeRegisters,
   emptyHyperLogLog,
+  encodeDense,
   estimate,
   hashElement,
   invalidateCardinality,
@@ -11,7 +12,6 @@ import {
   isHyperLogLog,
   REGISTERS,
   raiseRegister,
-  toDense,
 } from '../encodings/hyperloglog.js';
 import { CommandError } from '../handler/errors.js';
 import { type Key, STRING, type Txn } from '../handler/txn.js';
@@ -131,9 +131,11 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
       const { maxima, hasDense } = union(txn, args);
       const key = txn.key(arg(args, 0));
       let sketch = copySketch(txn, key);
-      if (hasDense) sketch = toDense(sketch) ?? sketch;
-      for (const [register, count] of maxima.entries())
-        if (count > 0) sketch = chargeAndRaiseRegister(txn, sketch, register, count);
+      // The destination is one of the sources, so the maxima include its registers.
+      if (hasDense) sketch = encodeDense(sketch, maxima);
+      else
+        for (const [register, count] of maxima.entries())
+          if (count > 0) sketch = chargeAndRaiseRegister(txn, sketch, register, count);
       writeSketch(key, sketch);
       key.notify('pfadd');
       return OK;

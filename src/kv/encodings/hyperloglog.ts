@@ -193,7 +193,14 @@ function putDense(value: Buffer, register: number, count: number): void {
 export function decodeRegisters(value: Uint8Array): Uint8Array | null {
   const registers = new Uint8Array(REGISTERS);
   if (isDense(value)) {
-    for (let i = 0; i < REGISTERS; i++) registers[i] = denseAt(value, i);
+    // Three bytes hold four registers.
+    for (let i = 0, at = HEADER_BYTES; i < REGISTERS; at += 3) {
+      let bits =
+        (value[at] as number) |
+        ((value[at + 1] as number) << 8) |
+        ((value[at + 2] as number) << 16);
+      for (const end = i + 4; i < end; bits >>= REGISTER_BITS) registers[i++] = bits & 0x3f;
+    }
     return registers;
   }
   let register = 0;
@@ -208,16 +215,21 @@ export function decodeRegisters(value: Uint8Array): Uint8Array | null {
 }
 
 /** Converts to the dense encoding. Returns null if the input is corrupt. */
-export function toDense(value: Buffer): Buffer | null {
-  if (isDense(value)) return value;
+function toDense(value: Buffer): Buffer | null {
   const registers = decodeRegisters(value);
-  if (registers === null) return null;
+  return registers && encodeDense(value, registers);
+}
+
+/** Returns a dense value with the header of `value`, and these registers. */
+export function encodeDense(value: Buffer, registers: Uint8Array): Buffer {
   const dense = Buffer.alloc(DENSE_BYTES);
   value.copy(dense, 0, 0, HEADER_BYTES);
   dense[ENCODING_OFFSET] = DENSE;
-  registers.forEach((count, register) => {
-    if (count > 0) putDense(dense, register, count);
-  });
+  for (let i = 0, at = HEADER_BYTES; i < REGISTERS; i += 4) {
+    let bits = 0;
+    for (let j = 3; j >= 0; j--) bits = (bits << REGISTER_BITS) | (registers[i + j] as number);
+    for (const end = at + 3; at < end; bits >>= 8) dense[at++] = bits;
+  }
   return dense;
 }
 
@@ -284,7 +296,7 @@ function tau(fraction: number): number {
 /** Estimates the cardinality. */
 export function estimate(registers: Uint8Array): number {
   const histogram = new Float64Array(64);
-  for (const count of registers) histogram[count] = (histogram[count] as number) + 1;
+  for (let i = 0; i < REGISTERS; i++) (histogram[registers[i] as number] as number)++;
   const m = REGISTERS;
   let z = m * tau((m - (histogram[HASH_BITS + 1] as number)) / m);
   for (let j = HASH_BITS; j >= 1; j--) z = (z + (histogram[j] as number)) * 0.5;

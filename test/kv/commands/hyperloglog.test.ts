@@ -35,6 +35,17 @@ describe('hyperloglog', () => {
     expect(await driver.read('pfcount', '{k}s')).toBe('CORRUPT_HLL');
   });
 
+  it('merges into the same bytes as adding all elements to one dense sketch', async () => {
+    const driver = await Driver.open();
+    const ids = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i);
+    await driver.write('pfadd', '{k}dense', ...ids(0, 5000));
+    await driver.write('pfadd', '{k}sparse', ...ids(5000, 5100));
+    await driver.write('pfadd', '{k}target', ...ids(5100, 5200));
+    await driver.write('pfadd', '{k}all', ...ids(0, 5200));
+    await driver.write('pfmerge', '{k}target', '{k}dense', '{k}sparse');
+    expect(await driver.read('get', '{k}target')).toBe(await driver.read('get', '{k}all'));
+  });
+
   it('preserves registers across sparse and dense updates', async () => {
     const change = fc.tuple(fc.integer({ min: 0, max: 16383 }), fc.integer({ min: 1, max: 51 }));
     const near = fc.tuple(fc.integer({ min: 100, max: 120 }), fc.integer({ min: 1, max: 3 }));
