@@ -10,7 +10,7 @@ import { type Access, scanPrefix } from '../spec/access.js';
 import { arg, integerArg, optionToken, unlessInvalid } from '../spec/args.js';
 import { type Args, type CommandSpec, type Handler, KEY_SPECS } from '../spec/spec.js';
 import { List } from '../types/list.js';
-import { decodeMembers, memberElements } from '../types/set.js';
+import { readMembers } from '../types/set.js';
 import { SortedSet } from '../types/sorted-set.js';
 import { notifyStored } from './notify.js';
 
@@ -75,7 +75,7 @@ function lookUp(txn: Txn, pattern: ByteKey, element: Uint8Array): Uint8Array | n
 
 /** Reads elements in their stored order. A set has no order to reverse. */
 function readElements(key: Key, offset = 0, count = Infinity, reverse = false): Uint8Array[] {
-  if (key.type === SET) return decodeMembers(memberElements(key)).slice(offset, offset + count);
+  if (key.type === SET) return readMembers(key).slice(offset, offset + count);
   const source = key.type === ZSET ? new SortedSet(key) : new List(key);
   const length = source instanceof List ? source.length : source.size;
   const [start, end] = [Math.min(offset, length), Math.min(offset + count, length)];

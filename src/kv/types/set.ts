@@ -104,10 +104,10 @@ export function removeFromSet(key: Key, elements: readonly Element[]): number {
 export const memberCount = (key: Key): number =>
   key.type === SET ? key.elementCount : key.elementCount / 2;
 
-/** Reads one element per member of a set or sorted set, in name order. */
-export const memberElements = (key: Key): Element[] => key.slice(0, memberCount(key));
-
-/** Like `memberElements`, for a union, intersection or difference, which pays for its own result. */
+/**
+ * Reads one element per member of a set or sorted set, in name order, for a union, intersection or
+ * difference, which pays for its own result.
+ */
 export const operandElements = (key: Key, start = 0, end = memberCount(key)): Element[] =>
   key.slice(start, end, false, OPERAND_STEPS);
 
@@ -150,6 +150,12 @@ export const renumberAsNewSet = (elements: Element[]): Element[] =>
 export const decodeMembers = (elements: readonly Element[]): Buffer[] =>
   inRedisOrder(elements).map(({ name }) => decodeMember(name));
 
+/** Reads all members of a set, in the order of `inRedisOrder`. */
+export const readMembers = (key: Key): Uint8Array[] =>
+  key.elementCount > MAX_INTSET_MEMBERS
+    ? key.mapSlice(0, key.elementCount, ({ name }) => memberInSpan(name))
+    : decodeMembers(key.slice(0, key.elementCount));
+
 /** The integers, which have 64 bits, come before the members with a sequence number. */
 const FIRST_SEQUENCE_ORDER = 2n ** 63n;
 
@@ -178,7 +184,7 @@ export const SET_TYPE: ValueType<'set'> = {
       return 'intset';
     return fitsListpack(key) ? 'listpack' : 'hashtable';
   },
-  dump: (_txn, key) => decodeMembers(memberElements(key)),
+  dump: (_txn, key) => readMembers(key),
   restore(txn, key, members) {
     const elements = Array.from(members, (member) => {
       txn.charge(RESTORED_ITEM_STEPS);
