@@ -30,16 +30,6 @@ jobs:
         with:
           node-version: '26'
       - uses: mamba-org/setup-micromamba@v2
-      - name: Install the programs of the deployment and client tests
-        if: matrix.script == 'test:long'
-        run: |
-          sudo apt-get update
-          sudo apt-get install -y --no-install-recommends debootstrap debian-archive-keyring \
-            systemd-container podman netavark aardvark-dns iptables catatonit containernetworking-plugins \
-            golang-go golang-google-grpc-dev golang-github-golang-protobuf-1-5-dev protoc-gen-go \
-            protoc-gen-go-grpc g++ pkg-config libgrpc++-dev libprotobuf-dev
-          micromamba create -y -q -p "$RUNNER_TEMP/kubelet" -c conda-forge coredns kubernetes-node
-          echo "$RUNNER_TEMP/kubelet/bin" >> "$GITHUB_PATH"
       - uses: actions/setup-go@v5
         if: matrix.script == 'test:nightly'
         with:

@@ -16,6 +16,19 @@ export interface Check {
 export const PART_MINUTES = 20;
 const NIGHTLY_PARTS = 5;
 
+/** About twice the measured time of a release check. The others have the default. */
+const MINUTES: Readonly<Record<string, number>> = {
+  'tarball/git-without-compiler': 4,
+  'long/deployment/ssh': 5,
+  'long/disk-space': 1,
+  'long/follow': 6,
+  'long/job-queue': 2,
+  'long/many-shards': 1,
+  'long/ordinals': 3,
+  'long/retry-storm': 3,
+  'long/zones': 1,
+};
+
 const isProseOrCi = (path: string): boolean =>
   /\.md$|^(docs|\.github|scripts\/release)\//.test(path);
 
@@ -53,7 +66,11 @@ const longTests = (): Check[] =>
     }));
 
 /** Everything that must pass on the commit of a release, besides `.ci/run`. */
-export const listReleaseChecks = (): Check[] => [...tarballs(), ...nightlyTests(), ...longTests()];
+export const listReleaseChecks = (): Check[] =>
+  [...tarballs(), ...nightlyTests(), ...longTests()].map((check) => ({
+    ...check,
+    minutes: MINUTES[check.name] ?? PART_MINUTES,
+  }));
 
 /** The runs of all benchmark scenarios. scripts/bench.ts runs when it is imported, so it prints them. */
 export function listBenchmarks(): Check[] {
