@@ -12,6 +12,8 @@ const POOL_SIZE = 4000;
 const PATIENCE_MS = 1000;
 /** Opening thousands of sockets at once would take longer than their patience, before any could send. */
 const MAX_SENDS_PER_TURN = 128;
+/** Shared by all sockets, which bypasses their streams. The clients share the CPU with the nodes. */
+const READ_BUFFER = Buffer.alloc(16 * 1024);
 const CALM_RATE = 300;
 /** The seconds of calm before the storm, of the storm, and of calm after it. */
 const SECONDS = { before: 1, storm: 8, after: 3 };
@@ -19,8 +21,13 @@ const KEYS = Array.from({ length: 1000 }, (_, i) => `storm:${i}`);
 const SCRIPT = `"for _, key in ipairs(KEYS) do redis.call('INCR', key) end return 1"`;
 
 const randomKey = (count = KEYS.length) => KEYS[Math.floor(Math.random() * count)];
+const resp = (...tokens: string[]) =>
+  `*${tokens.length}\r\n${tokens.map((token) => `$${token.length}\r\n${token}\r\n`).join('')}`;
+const [MULTI, EXEC] = [resp('MULTI'), resp('EXEC')];
+const INCRS = KEYS.map((key) => resp('INCR', key));
+const randomIncr = (keyCount: number) => INCRS[Math.floor(Math.random() * keyCount)]!;
 const multiOn = (keyCount: number) => () =>
-  `MULTI\r\nINCR ${randomKey(keyCount)}\r\nINCR ${randomKey(keyCount)}\r\nEXEC\r\n`;
+  MULTI + randomIncr(keyCount) + randomIncr(keyCount) + EXEC;
 const multi = multiOn(8);
 const EXEC_END = /(\*-1|:\d+\r\n:\d+|QUEUED\r\n-.*)\r\n$/;
 
@@ -105,9 +112,13 @@ export async function retryStorm(
   }
 
   function open(): PooledConnection {
-    const socket = connect(ports[opened++ % ports.length]!, '127.0.0.1');
+    const callback = (bytes: number): boolean => {
+      onData(connection, READ_BUFFER.toString('latin1', 0, bytes));
+      return true;
+    };
+    const port = ports[opened++ % ports.length]!;
+    const socket = connect({ port, host: '127.0.0.1', onread: { buffer: READ_BUFFER, callback } });
     const connection = { socket, step: 0, reply: '' };
-    socket.on('data', (chunk) => onData(connection, chunk.toString('latin1')));
     socket.on('error', ({ message }) => errors.add(message));
     return connection;
   }
