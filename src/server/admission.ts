@@ -7,7 +7,7 @@
  * latency stays high and clients give up.
  *
  * The node that the client is connected to decides, before routing. The latency that it sees includes
- * the queues of other nodes, and a refused request has reached no shard.
+ * the queues of other nodes, and a refused request has written nothing.
  *
  * A request passes three gates, each with a `WaitQueue`: the `IndexGate` bounds the backlog of an index,
  * `AdmissionControl` the memory of the arguments in flight, and a `Limiter` the number of requests.
@@ -25,6 +25,7 @@ import {
   type Routed,
   type RoutedResponse,
   type Router,
+  type Shedder,
 } from '../cluster/router/types.js';
 import { EVENT_LOOP_LIMITS } from '../cluster/txn/limits.js';
 import { must } from '../common/assert.js';
@@ -44,6 +45,11 @@ import type { RequestScheduler } from './scheduler.js';
 /** Lets a connect, a WATCH and an EXEC fit in a client timeout of one second. */
 const TARGET_MS = 200;
 const INTERVAL_MS = 100;
+/**
+ * How often a limiter looks for clients that have left its queue. Once the first has, the others follow
+ * at the rate at which they arrived, and each one that is not refused in time costs a reconnect.
+ */
+const REVIEW_INTERVAL_MS = 25;
 /**
  * Give-ups count only after more slow intervals than this. An election or a slow sync causes fewer,
  * because an interval ends only with a response, and the delayed responses arrive together.
@@ -67,6 +73,10 @@ const MIN_LIMITS = {
   /** Writes with a request ID never wait here, to keep each session's order. Shards drop the late ones. */
   sessionWrite: 256,
 };
+/** A response's weight in a `MeanEstimate` falls to 1/e in this time. */
+const MEAN_DECAY_MS = 1000;
+/** A response counts as no slower than this in a `MeanEstimate`, so that a past stall is soon forgotten. */
+const MAX_COUNTED_LATENCY_MS = 5 * TARGET_MS;
 const SAMPLED_KEYS = 8;
 const ALL_SHARDS = 'all';
 /** Shedding ends after this long without a refusal, and give-ups are forgotten after this long without one. */
@@ -80,9 +90,10 @@ const PROBE_DOUBLING_MS = 2000;
 const PROBE_AFTER_MS = 5000;
 /**
  * Refusals are delayed, so that the rest of a pipeline arrives and is refused too. The delay grows
- * with the pending refusals, or clients that retry at once would cut the throughput to a seventh.
+ * with the pending refusals, or clients that retry at once would cut the throughput to a seventh. The
+ * longest delay still lets the refusal reach a client with a timeout of one second.
  */
-const REFUSAL_DELAY_MS = { min: 20, perPending: 0.25, max: 500 };
+const REFUSAL_DELAY_MS = { min: 20, perPending: 0.6, max: 700 };
 const LOG_INTERVAL_MS = 60_000;
 /** The heap that an argument can take up while its request is routed, queued and locked. */
 export const ROUTED_ARGUMENT_BYTES = 512;
@@ -141,9 +152,64 @@ interface AdmissionDeps {
   readonly writeCredits: GateCredits;
 }
 
+/** While shedding, a request is always refused if its client has left, and routed in mid-pipeline. */
+const isUndecided = ({ requester }: Arrival): boolean =>
+  !requester.hasLeft && !requester.isMidPipeline;
+
 const isTimeout = (response: RoutedResponse): boolean =>
   response instanceof RkvError &&
   (response.code === 'TIMEOUT' || response.code === 'OUTCOME_UNKNOWN');
+
+/**
+ * How many requests finish within the target, judging by the mean of the recent successful ones.
+ *
+ * A limiter otherwise judges by its fastest response, which misleads it if requests compete for locks:
+ *
+ * 1. 64 transactions are in flight, and take 150 ms on average.
+ * 2. One of them finds its keys free and takes 10 ms, which suggests that 1,280 would finish in 200 ms.
+ * 3. The node admits that many. Nearly all of them conflict, so they take seconds, and their clients
+ *    give up and reconnect, which slows the node down further.
+ *
+ * Stuck requests do not lower the estimate, because they have no response yet, or a failed one.
+ */
+class MeanEstimate {
+  #inFlightSum = 0;
+  #latencySumMs = 0;
+  #updatedAt = 0;
+
+  get limit(): number {
+    return (this.#inFlightSum * TARGET_MS) / Math.max(1, this.#latencySumMs);
+  }
+
+  add(inFlightAtStart: number, latencyMs: number, now: number): void {
+    const weight = Math.exp((this.#updatedAt - now) / MEAN_DECAY_MS);
+    this.#updatedAt = now;
+    this.#inFlightSum = weight * this.#inFlightSum + inFlightAtStart;
+    this.#latencySumMs = weight * this.#latencySumMs + Math.min(latencyMs, MAX_COUNTED_LATENCY_MS);
+  }
+}
+
+/**
+ * Counts the give-ups of all limiters of a node. A storm that spreads over many shards and classes would
+ * otherwise need `MIN_GIVE_UPS` in each. A limiter sheds only if one of its own clients has given up.
+ */
+class GiveUps {
+  /** By client that has left, or request that has timed out, so that each counts once. */
+  readonly #recent = new Map<Requester | Routed, Limiter>();
+  #lastAt = 0;
+  /** Until then, the storm is certain, and one give-up is enough for a further limiter. */
+  #stormUntil = 0;
+
+  add(source: Requester | Routed, limiter: Limiter, now: number): void {
+    if (now < this.#stormUntil) limiter.startShedding(now);
+    if (now >= this.#lastAt + CALM_MS) this.#recent.clear();
+    this.#lastAt = now;
+    if (this.#recent.set(source, limiter).size < MIN_GIVE_UPS) return;
+    for (const affected of this.#recent.values()) affected.startShedding(now);
+    this.#recent.clear();
+    this.#stormUntil = now + CALM_MS;
+  }
+}
 
 /**
  * Limits the requests that compete for the same queues: one class of work on one shard.
@@ -152,14 +218,19 @@ const isTimeout = (response: RoutedResponse): boolean =>
  *   a whole interval of slow ones lowers it.
  * - Probing: while the limit keeps being reached and no client gives up, the limiter admits a
  *   growing multiple of it, in case the latency is not caused by load.
- * - Shedding: after `MIN_GIVE_UPS`, requests beyond the limit are refused instead of queued.
+ * - Shedding: after `MIN_GIVE_UPS`, the queue keeps only the newest requests, and the others are refused.
+ *   Without a queue, the places that a commit frees would be refilled one arrival at a time, and the
+ *   requests would not share the next commit.
  */
-class Limiter {
+class Limiter implements Shedder {
   readonly #deps: AdmissionDeps;
   readonly #minLimit: number;
   readonly #refuse: (arrival: Arrival) => void;
+  readonly #giveUps: GiveUps;
+  /** Caps `#limit`. Only the classes of transactions have one. */
+  readonly #mean: MeanEstimate | null;
   #inFlight = 0;
-  /** Empty while shedding. */
+  /** While shedding, it holds at most `#limit` requests, each for about `TARGET_MS` at most. */
   readonly #waiting: WaitQueue<Arrival>;
   #isDequeuing = false;
   /** The number of requests that finish within the target. Probing multiplies it. */
@@ -174,16 +245,24 @@ class Limiter {
   #limitReachedAt = -Infinity;
   /** When the doubling of `#limit` starts. */
   #probeFrom = 0;
-  readonly #recentGiveUps = new Set<Requester | Routed>();
-  #lastGiveUpAt = 0;
+  /** When `#checkWaiting` last routed a request beyond the limit. */
+  #overtookAt = 0;
   #shedUntil = 0;
 
-  constructor(deps: AdmissionDeps, minLimit: number, refuse: (arrival: Arrival) => void) {
+  constructor(
+    deps: AdmissionDeps,
+    workClass: WorkClass,
+    giveUps: GiveUps,
+    refuse: (arrival: Arrival) => void,
+  ) {
     this.#deps = deps;
-    this.#minLimit = minLimit;
-    this.#limit = minLimit;
+    this.#minLimit = MIN_LIMITS[workClass];
+    this.#limit = this.#minLimit;
+    this.#mean =
+      workClass === 'crossShard' || workClass === 'transaction' ? new MeanEstimate() : null;
+    this.#giveUps = giveUps;
     this.#refuse = refuse;
-    this.#waiting = new WaitQueue(deps.routing.clock, INTERVAL_MS, (now) =>
+    this.#waiting = new WaitQueue(deps.routing.clock, REVIEW_INTERVAL_MS, (now) =>
       this.#checkWaiting(now),
     );
   }
@@ -197,10 +276,24 @@ class Limiter {
       this.#limitReachedAt = now;
     }
     const mayWait = arrival.routed.requestId === null;
-    if (now < this.#shedUntil) this.#routeOrRefuse(arrival, now);
-    else if (!mayWait || (this.#waiting.size === 0 && this.#hasRoom(now)))
+    if (now < this.#shedUntil) {
+      if (!mayWait || !isUndecided(arrival)) this.#routeOrRefuse(arrival, now);
+      else {
+        this.#waiting.add(arrival);
+        this.#dequeue(now);
+      }
+    } else if (!mayWait || (this.#waiting.size === 0 && this.#hasRoom(now)))
       this.#route(arrival, now);
     else this.#waiting.add(arrival);
+  }
+
+  startShedding(now: number): void {
+    this.#probeFrom = now + PROBE_AFTER_MS;
+    this.#shedUntil = now + CALM_MS;
+  }
+
+  refusalFor({ hasLeft }: Requester): RkvError | null {
+    return hasLeft && this.#deps.routing.clock.monotonic() < this.#shedUntil ? SHED : null;
   }
 
   #hasRoom(now: number): boolean {
@@ -223,19 +316,26 @@ class Limiter {
   }
 
   #route({ routed, requester, done, arrivedAt, wasConnected }: Arrival, routedAt: MonoMs): void {
-    const { router, routing, scheduler } = this.#deps;
+    const { router, routing, scheduler, metrics } = this.#deps;
     const waitedMs = routedAt - arrivedAt;
     routed.deadline = deadlineAfter(routed, { reason: 'back-pressure', waitedMs });
     routed.trace?.enter(Phase.routing, routedAt);
+    if (this.#mean !== null) routed.shedder = this;
     const inFlightAtStart = ++this.#inFlight;
     router.execute(routed, (response) => {
       const now = routing.clock.monotonic();
       this.#inFlight--;
+      if (response === SHED) metrics.shedRequests++;
       // HTTP and gRPC requests queue in the scheduler before they are parsed.
-      this.#onResponse(inFlightAtStart, now - routedAt + scheduler.delayMs, waitedMs, now);
+      const latencyMs = now - routedAt + scheduler.delayMs;
+      this.#onResponse(inFlightAtStart, latencyMs, waitedMs, now);
+      if (this.#mean !== null) {
+        if (!(response instanceof RkvError)) this.#mean.add(inFlightAtStart, latencyMs, now);
+        this.#limit = Math.max(this.#minLimit, Math.min(this.#limit, this.#mean.limit));
+      }
       if (this.#slowIntervals > MIN_SLOW_INTERVALS) {
-        if (wasConnected && requester.hasLeft) this.#onGiveUp(requester, now);
-        else if (isTimeout(response)) this.#onGiveUp(routed, now);
+        if (wasConnected && requester.hasLeft) this.#giveUps.add(requester, this, now);
+        else if (isTimeout(response)) this.#giveUps.add(routed, this, now);
       }
       done(response);
       if (this.#waiting.size > 0) this.#dequeue(now);
@@ -261,16 +361,6 @@ class Limiter {
     this.#intervalEnd = now + INTERVAL_MS;
   }
 
-  /** @param source - A client that has left, or a request that has timed out. Each counts once. */
-  #onGiveUp(source: Requester | Routed, now: number): void {
-    if (now >= this.#lastGiveUpAt + CALM_MS) this.#recentGiveUps.clear();
-    this.#lastGiveUpAt = now;
-    if (this.#recentGiveUps.add(source).size < MIN_GIVE_UPS) return;
-    this.#recentGiveUps.clear();
-    this.#probeFrom = now + PROBE_AFTER_MS;
-    this.#shedUntil = now + CALM_MS;
-  }
-
   /** Call repeatedly while a request waits. True, once, if its client has left although others were answered. */
   #hasGivenUp(arrival: Arrival): boolean {
     const { requester, arrivedAt, hasSeenProgress } = arrival;
@@ -289,7 +379,7 @@ class Limiter {
   refuseIfShedding(held: Arrival, now: MonoMs): boolean {
     const { requester } = held;
     // While other writes are fast, the cause is one stuck key, and shedding would not help.
-    if (this.#hasGivenUp(held) && this.#slowIntervals > 1) this.#onGiveUp(requester, now);
+    if (this.#hasGivenUp(held) && this.#slowIntervals > 1) this.#giveUps.add(requester, this, now);
     if (now >= this.#shedUntil) return false;
     if (!requester.hasLeft) {
       if (requester.isMidPipeline) return false;
@@ -305,30 +395,40 @@ class Limiter {
     this.#isDequeuing = true;
     for (const arrival of this.#waiting) {
       const isShedding = now < this.#shedUntil;
-      if (!isShedding && !this.#hasRoom(now)) break;
+      const isExcess =
+        isShedding && (this.#waiting.size > this.#limit || now - arrival.arrivedAt >= TARGET_MS);
+      const mayStay = !isShedding || (!isExcess && isUndecided(arrival));
+      if (mayStay && !this.#hasRoom(now)) break;
       this.#waiting.delete(arrival);
-      if (isShedding) this.#routeOrRefuse(arrival, now);
-      else this.#route(arrival, now);
+      if (mayStay) this.#route(arrival, now);
+      else this.#routeOrRefuse(arrival, now);
     }
     this.#isDequeuing = false;
   }
 
   /**
-   * Runs once per interval while requests wait, to notice disconnects, deadlines and a stalled
-   * queue.
+   * Runs every `REVIEW_INTERVAL_MS` while requests wait, to notice disconnects, deadlines and a
+   * stalled queue.
    */
   #checkWaiting(now: MonoMs): void {
     this.#limitReachedAt = now;
     let newest: Arrival | null = null;
     for (const arrival of this.#waiting) {
-      if (this.#hasGivenUp(arrival)) this.#onGiveUp(arrival.requester, now);
-      if (now < arrival.routed.deadline) newest = arrival;
+      if (this.#hasGivenUp(arrival)) this.#giveUps.add(arrival.requester, this, now);
+      if (arrival.requester.hasLeft && now < this.#shedUntil) {
+        // Not only when its turn comes, because later writes to its keys wait for it.
+        this.#waiting.delete(arrival);
+        this.#refuse(arrival);
+      } else if (now < arrival.routed.deadline) newest = arrival;
       else this.#onDeadline(arrival, now);
     }
     // Without any response, the requests in flight may be waiting for a lock or another shard. The newest
     // is the least likely to share their cause, and if it overtakes them, it raises the limit.
-    if (newest !== null && now >= this.#respondedAt + INTERVAL_MS && this.#waiting.delete(newest))
+    const isStalled = now >= Math.max(this.#respondedAt, this.#overtookAt) + INTERVAL_MS;
+    if (newest !== null && isStalled && this.#waiting.delete(newest)) {
+      this.#overtookAt = now;
       this.#route(newest, now);
+    }
     this.#dequeue(now);
   }
 
@@ -337,7 +437,7 @@ class Limiter {
     this.#waiting.delete(arrival);
     if (isPatient(arrival.requester)) this.#route(arrival, now);
     else {
-      if (arrival.hasSeenProgress) this.#onGiveUp(arrival.routed, now);
+      if (arrival.hasSeenProgress) this.#giveUps.add(arrival.routed, this, now);
       arrival.done(TIMED_OUT);
     }
   }
@@ -379,6 +479,7 @@ export class AdmissionControl implements Router {
   readonly #limiters = new Map<Scope, Partial<Record<WorkClass, Limiter>>>();
   /** By client, the functions that send its delayed refusals. Each has an effect only once. */
   readonly #delayedRefusals = new WeakMap<Requester, Set<() => void>>();
+  readonly #giveUps = new GiveUps();
   #pendingRefusals = 0;
   #nextLogAt = 0;
   #argumentBytes = 0;
@@ -496,7 +597,7 @@ export class AdmissionControl implements Router {
       limiters = {};
       this.#limiters.set(shard, limiters);
     }
-    limiters[workClass] ??= new Limiter(this.#deps, MIN_LIMITS[workClass], (arrival) =>
+    limiters[workClass] ??= new Limiter(this.#deps, workClass, this.#giveUps, (arrival) =>
       this.#refuse(shard, workClass, arrival),
     );
     return limiters[workClass];

@@ -16,6 +16,7 @@ import { manualClock } from '../support/manual-clock.js';
 
 const INCR = commandRequest(command('incr', 'k'));
 const LOCKED = commandRequest(command('incr', '{k}locked'));
+const CROSS_SHARD = commandRequest(command('mset', 'k', '1', 'a', '2'));
 const TICK_MS = 10;
 const CAPACITY = 2000;
 
@@ -369,7 +370,7 @@ describe('AdmissionControl', () => {
     expect(responses).toMatchObject([{ code: 'TIMEOUT' }, 1]);
     const [patient, ...others] = model.routed.filter(({ deadline }) => deadline < Infinity);
     expect(others).toEqual([]);
-    expect(patient!.deadline).toBe(550);
+    expect(patient!.deadline).toBe(520);
   });
 
   it('lets patient clients wait, even if a few others leave', () => {
@@ -421,6 +422,106 @@ describe('AdmissionControl', () => {
     expect(model.admits(waiting, commandRequest(command('flushall')))).toBe(true);
     model.leader = null;
     expect(model.admits(waiting)).toBe(true);
+  });
+});
+
+describe('the limit on transactions', () => {
+  const offer = (model: Model, count: number) =>
+    Array.from({ length: count }, () => model.admits({ hasLeft: false }, CROSS_SHARD)).filter(
+      Boolean,
+    ).length;
+  const answerAfter = (model: Model, ms: number, responses: Model['queue']) => {
+    model.now += ms;
+    for (const done of responses) done(1);
+  };
+
+  it('is not raised by one that finds its keys free while the others are slow', () => {
+    const model = new Model();
+    offer(model, 64);
+    answerAfter(model, 150, model.queue.splice(0));
+    offer(model, 64);
+    answerAfter(model, 10, model.queue.splice(-1));
+    expect(offer(model, 1000)).toBeLessThan(10);
+  });
+
+  it('is raised if they are all fast', () => {
+    const model = new Model();
+    offer(model, 64);
+    answerAfter(model, 10, model.queue.splice(0));
+    expect(offer(model, 500)).toBe(500);
+  });
+
+  it('lets a bystander pass those that are stuck or have timed out', () => {
+    const model = Object.assign(new Model(), { capacity: 0 });
+    offer(model, 128);
+    model.run(1, 0);
+    for (const done of model.queue.splice(0, 64)) done(new RkvError('NO_LEADER', ''));
+    model.run(1, 0);
+    expect(offer(model, 1)).toBe(0);
+    model.run(0.1, 0);
+    answerAfter(model, 10, model.queue.splice(-1));
+    expect(offer(model, 50)).toBe(50);
+  });
+});
+
+describe('while shedding', () => {
+  /** Offers each kind of work at `rate` a second, from clients that leave after `patienceMs`. */
+  function storm(model: Model, seconds: number, loads: [Routed['work'], number, number][]) {
+    const refused = loads.map(() => 0);
+    for (let tick = 0; tick < (1000 * seconds) / TICK_MS; tick++) {
+      for (const [i, [work, rate, patienceMs]] of loads.entries()) {
+        for (let sent = 0; sent < (rate * TICK_MS) / 1000; sent++) {
+          const requester = { hasLeft: false };
+          model.clock.after(patienceMs, () => Object.assign(requester, { hasLeft: true }));
+          const routed = { work, requestId: null, requester, deadline: Infinity } as Routed;
+          model.admission.execute(routed, (response) => response === SHED && refused[i]!++);
+        }
+      }
+      model.run(TICK_MS / 1000, 0);
+    }
+    return refused;
+  }
+
+  it('refills the places that a commit frees at once, with recent requests', () => {
+    const model = new Model();
+    model.run(3, 5000);
+    model.capacity = 0;
+    model.run(0.05, 5000);
+    const before = model.routed.length;
+    for (const done of model.queue.splice(0, 50)) done(1);
+    expect(model.routed.length - before).toBeGreaterThan(25);
+    expect(model.routed.slice(before).some(({ requester }) => requester!.hasLeft)).toBe(false);
+  });
+
+  it('lets the coordinator drop a transaction only once its client has left', () => {
+    const model = Object.assign(new Model(), { capacity: 200 });
+    model.admits({ hasLeft: false }, CROSS_SHARD);
+    const { shedder } = model.routed[0]!;
+    expect(shedder!.refusalFor({ hasLeft: true })).toBeNull();
+    storm(model, 2, [[CROSS_SHARD, 600, 1000]]);
+    expect(shedder!.refusalFor({ hasLeft: true })).toBe(SHED);
+    expect(shedder!.refusalFor({ hasLeft: false })).toBeNull();
+  });
+
+  it('adds up the give-ups of several classes', () => {
+    const model = Object.assign(new Model(), { capacity: 100 });
+    const works = [INCR, CROSS_SHARD];
+    for (let i = 0; i < 500; i++) for (const work of works) model.admits({ hasLeft: false }, work);
+    storm(model, 0.2, [
+      [INCR, 100, 500],
+      [CROSS_SHARD, 100, 500],
+    ]);
+    expect(model.run(0.7, 0).refused).toBeGreaterThan(0);
+  });
+
+  it('refuses nothing of a class whose clients all keep waiting', () => {
+    const model = Object.assign(new Model(), { capacity: 200 });
+    const [impatient, patient] = storm(model, 4, [
+      [CROSS_SHARD, 600, 1000],
+      [INCR, 200, Infinity],
+    ]);
+    expect(impatient).toBeGreaterThan(0);
+    expect(patient).toBe(0);
   });
 });
 

@@ -42,6 +42,15 @@ export interface Requester {
 export const isPatient = (requester: Requester | undefined): boolean =>
   requester?.isPatient === true && !requester.hasLeft;
 
+/** Lets admission control take back a request that it has admitted. */
+export interface Shedder {
+  /**
+   * Returns an error if the client has left and the node is shedding load. The request should then end with
+   * that error, unless it may have been applied.
+   */
+  refusalFor(requester: Requester): RkvError | null;
+}
+
 /** The writes that a client sent before it left, and that its connection has yet to finish. */
 export interface Backlog {
   /** As in `Routed.user`. */
@@ -82,6 +91,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly trace?: Trace | undefined;
   /** Set if the request has waited in the write fence: whether its client was connected before that. */
   wasConnected?: boolean;
+  /** Set on admission, for a transaction without a client's request ID. */
+  shedder?: Shedder | undefined;
   /** Called after the commit, for each admin command that a script has called or was denied. See `onKeyReport` for `member`. */
   readonly onAudit?: ((payload: string, wasDenied: boolean, member: number) => void) | undefined;
   /** Called whenever the request becomes or waits for a long command, which suspends `deadline`. */

@@ -108,6 +108,7 @@ export class Coordinator {
         outcome = await worker.attempt(id).catch(toFailure);
       }
       trace?.enter(Phase.execution);
+      if (txn.mode.kind === 'locking') outcome ??= txn.shedding;
       outcome ??= await new EventLoopRunner(this.#deps, txn, id).run().catch(toFailure);
 
       const endsPermit = leavesQueue(txn, outcome);

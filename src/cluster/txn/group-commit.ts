@@ -37,7 +37,7 @@ import {
   type SingleRequest,
 } from '../../kv/request.js';
 import type { Routing } from '../router/routing-table.js';
-import type { Requester } from '../router/types.js';
+import type { Requester, Shedder } from '../router/types.js';
 import { MAX_QUEUED_KEYS, REQUEST_GROUP_LIMITS } from './limits.js';
 import {
   type Environment,
@@ -246,6 +246,20 @@ function groupRequester(members: readonly (Requester | undefined)[]): Requester 
   };
 }
 
+/** A group is shed only if every member would be. */
+function groupShedder(members: readonly Transaction[]): Shedder {
+  return {
+    refusalFor() {
+      let refusal: RkvError | null = null;
+      for (const { shedding } of members) {
+        if (shedding === null) return null;
+        refusal = shedding.error;
+      }
+      return refusal;
+    },
+  };
+}
+
 /** Extracts the outcome of the request whose results start at `offset` in the group's response. */
 function memberOutcome(response: Result | RkvError, work: Request, offset: number): MemberOutcome {
   if (response instanceof RkvError)
@@ -277,7 +291,7 @@ export class TransactionQueue {
   /**
    * Queues a transaction.
    *
-   * @returns Its outcome if it has run in a group. Otherwise a permit to run it, which the caller
+   * @returns Its outcome if it has run in a group or is shed. Otherwise a permit to run it, which the caller
    *   must end. The permit is issued at the transaction's deadline at the latest.
    */
   async wait(txn: Transaction): Promise<QueuePermit | Outcome> {
@@ -286,6 +300,8 @@ export class TransactionQueue {
       if (outcome === 'group-refused') break;
       if (outcome !== 'not-reached') return outcome;
     }
+    const { shedding } = txn;
+    if (shedding !== null) return shedding;
     // Readers share their locks, so queueing only pays off if it lets them form a group.
     const keys = txn.request.work.isWrite || isGroupable(txn) ? queuedKeysOf(txn) : [];
     const ticket = new Ticket(this.#tails, keys);
@@ -394,7 +410,9 @@ export class TransactionQueue {
     const work = groupRequest(requests);
     const requester = groupRequester(members.map(({ txn }) => txn.request.requester));
     const trace = first.request.trace?.fork();
-    const request = { ...first.request, work, deadline: first.deadline, requester, onLong, trace };
+    const shedder = groupShedder(members.map(({ txn }) => txn));
+    const { deadline } = first;
+    const request = { ...first.request, work, deadline, requester, shedder, onLong, trace };
     const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
     group.sharesLocks = members.every(({ txn }) => txn.sharesLocks);

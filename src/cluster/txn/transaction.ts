@@ -174,6 +174,17 @@ export class Transaction {
     return error ? { kind: 'failed', error } : null;
   }
 
+  /**
+   * Set while the node is shedding load, if the client has left and nothing can have been applied. A further
+   * attempt would only take locks from the transactions whose clients still wait.
+   */
+  get shedding(): Extract<Outcome, { kind: 'failed' }> | null {
+    const { shedder, requester } = this.request;
+    if (requester === undefined || this.mayHaveOtherTries) return null;
+    const error = shedder?.refusalFor(requester);
+    return error ? { kind: 'failed', error } : null;
+  }
+
   /** WATCH needs no snapshot, since EXEC checks each key. Stale replicas cannot provide one. */
   get needsSnapshot(): boolean {
     const { work, read } = this.request;

@@ -96,6 +96,32 @@ it('lets the members run alone only if the group has not been applied', async ()
   expect((await runQueued([{}, {}], lost)).outcomes).toEqual([lost, lost]);
 });
 
+describe('while the node is shedding load', () => {
+  const refusal = new RkvError('OVERLOADED', 'shed');
+  const shedder = { refusalFor: ({ hasLeft }: Requester) => (hasLeft ? refusal : null) };
+  const client = (hasLeft: boolean) => ({ requester: { hasLeft }, shedder });
+
+  it('does not queue a transaction whose client has left', async () => {
+    const { outcomes } = await runQueued([client(true), client(false)], TWO_REPLIES);
+    expect(outcomes).toEqual([refusal, 'alone']);
+  });
+
+  it.each([inDoubt(), withClientId()])('keeps one that may have other tries', (identity) => {
+    expect(newTransaction({ ...client(true), identity }).shedding).toBeNull();
+  });
+
+  it('sheds a group only once all its clients have left', async () => {
+    const members = [client(false), client(false)];
+    const [group] = (await runQueued(members, TWO_REPLIES)).groups;
+    members[0]!.requester.hasLeft = true;
+    expect(group!.shedding).toBeNull();
+    members[1]!.requester.hasLeft = true;
+    expect(group!.shedding).toEqual({ kind: 'failed', error: refusal });
+    group!.next({ kind: 'unknown', identity: inDoubt() });
+    expect(group!.shedding).toBeNull();
+  });
+});
+
 it('does not queue a request behind itself if it names a key twice', async () => {
   const work = commandRequest(command('del', 'x', 'y', 'x'));
   expect((await runQueued([{ work }], TWO_REPLIES)).outcomes).toEqual(['alone']);
