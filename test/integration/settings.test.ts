@@ -143,6 +143,6 @@ it('limits scripts and long commands', async () => {
   await set({ scriptTimeoutMs: 100 });
   await expect(redis.eval('while true do end', 0)).rejects.toThrow(/0\.1 s.*script-timeout-ms/);
   await set({ longCommandTimeoutMs: 100 });
-  const slow = redis.multi(Array(20).fill(['lcs', 'a', 'b', 'LEN']));
+  const slow = redis.multi(Array(600).fill(['lcs', 'a', 'b', 'LEN']));
   await expect(slow.exec()).rejects.toThrow(/0\.1 s.*long-command-timeout-ms/);
 });

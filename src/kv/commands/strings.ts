@@ -224,8 +224,8 @@ const substringCommand = (name: string, since: string): CommandSpec => ({
   },
 });
 
-// LCS, by dynamic programming (Wagner and Fischer, 1974). Ties are broken as in Redis: backtracking
-// moves in the first string only when that is strictly better.
+// LCS, by dynamic programming with one bit per cell, so that an addition computes 32 cells. Ties are
+// broken as in Redis: backtracking moves in the first string only when that is strictly better.
 
 /** A contiguous part of the subsequence. */
 interface Match {
@@ -236,30 +236,53 @@ interface Match {
 
 /** As in Redis, whose table has four bytes per cell and must fit in 512 MiB. */
 const MAX_CELLS = 2 ** 27;
+/** The cost of a match in the reply. There is at most one for each byte of the shorter string. */
+const STEPS_PER_MATCH = 10;
 const TABLE_TOO_LARGE = new CommandError(
   'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len',
   'TOO_LARGE',
 );
 
-/** Returns the matches from last to first. */
-function findMatches(txn: Txn, a: Uint8Array, b: Uint8Array): Match[] {
-  const width = b.length + 1;
-  const cellCount = (a.length + 1) * width;
-  if (cellCount > MAX_CELLS) throw TABLE_TOO_LARGE;
-  // The limit keeps the shorter string, and so every length, below 2^16.
-  const bytes = cellCount * Uint16Array.BYTES_PER_ELEMENT;
-  txn.checkSize(bytes, bytes);
-  txn.charge(cellCount);
-  const table = new Uint16Array(cellCount);
-  const lengthAt = (i: number, j: number): number => table[i * width + j] as number;
-  for (let i = 1; i <= a.length; i++) {
-    for (let j = 1; j <= b.length; j++) {
-      table[i * width + j] =
-        a[i - 1] === b[j - 1]
-          ? lengthAt(i - 1, j - 1) + 1
-          : Math.max(lengthAt(i - 1, j), lengthAt(i, j - 1));
+/**
+ * Returns the table's rows, of `words` words each. Bit j of row i is clear if the first i bytes of `a` have
+ * a longer common subsequence with the first j + 1 bytes of `b` than with the first j.
+ */
+function fillRows(a: Uint8Array, b: Uint8Array, words: number): Int32Array {
+  // Each distinct byte of `a` gets a mask of its positions in `b`.
+  const maskAt = new Int32Array(256).fill(-1);
+  let maskCount = 0;
+  for (let i = 0; i < a.length; i++) if (maskAt[a[i]!] === -1) maskAt[a[i]!] = words * maskCount++;
+  const masks = new Int32Array(words * maskCount);
+  for (let j = 0; j < b.length; j++) {
+    const at = maskAt[b[j]!]!;
+    if (at >= 0) masks[at + (j >> 5)]! |= 1 << j;
+  }
+  const rows = new Int32Array((a.length + 1) * words).fill(-1, 0, words);
+  for (let i = 0; i < a.length; i++) {
+    const at = maskAt[a[i]!]!;
+    let carry = 0;
+    for (let word = 0; word < words; word++) {
+      const above = rows[i * words + word]!;
+      const matched = above & masks[at + word]!;
+      const sum = (above + matched + carry) | 0;
+      carry = (matched | (above & ~sum)) >>> 31;
+      rows[(i + 1) * words + word] = sum | (above & ~matched);
     }
   }
+  return rows;
+}
+
+/** Returns the matches from last to first. */
+function findMatches(txn: Txn, a: Uint8Array, b: Uint8Array): Match[] {
+  if ((a.length + 1) * (b.length + 1) > MAX_CELLS) throw TABLE_TOO_LARGE;
+  const words = Math.ceil(b.length / 32);
+  const wordCount = (a.length + 1 + Math.min(a.length, 256)) * words;
+  const bytes = wordCount * Int32Array.BYTES_PER_ELEMENT;
+  txn.checkSize(bytes, bytes);
+  txn.charge(wordCount + a.length + b.length + STEPS_PER_MATCH * Math.min(a.length, b.length));
+  const rows = fillRows(a, b, words);
+  const needsLastOfB = (i: number, j: number): boolean =>
+    (rows[i * words + ((j - 1) >> 5)]! & (1 << (j - 1))) === 0;
   const matches: Match[] = [];
   let i = a.length;
   let j = b.length;
@@ -267,7 +290,7 @@ function findMatches(txn: Txn, a: Uint8Array, b: Uint8Array): Match[] {
     let length = 0;
     for (; i > 0 && j > 0 && a[i - 1] === b[j - 1]; i--, j--) length++;
     if (length > 0) matches.push({ startA: i, startB: j, length });
-    else if (lengthAt(i - 1, j) > lengthAt(i, j - 1)) i--;
+    else if (needsLastOfB(i, j)) i--;
     else j--;
   }
   return matches;

@@ -1,5 +1,6 @@
 /** String commands. See also rkv.test.ts. */
 
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_PATCHED_STRING_BYTES } from '../../../src/api/limits.js';
 import { OVER_BUDGET } from '../../../src/kv/handler/budget.js';
@@ -148,12 +149,39 @@ describe('string commands', () => {
     expect(await driver.read('lcs', '{k}none', '{k}none', 'IDX')).toBe('[matches, [], len, 0]');
   });
 
+  it("lcs picks the same subsequence as Redis's table, across word boundaries", async () => {
+    const expected = (a: string, b: string): string => {
+      let above = Array<string>(b.length + 1).fill('');
+      for (const char of a) {
+        const row = [''];
+        for (let j = 1; j <= b.length; j++) {
+          const [up, left] = [above[j]!, row[j - 1]!];
+          row.push(char === b[j - 1] ? above[j - 1] + char : up.length > left.length ? up : left);
+        }
+        above = row;
+      }
+      return above.at(-1)!;
+    };
+    const runs = fc.array(fc.tuple(fc.constantFrom(...'abcd'), fc.constantFrom(1, 1, 1, 2, 40)), {
+      maxLength: 30,
+      size: 'max',
+    });
+    const text = runs.map((each) => each.map(([char, count]) => char.repeat(count)).join(''));
+    const driver = await Driver.open();
+    await fc.assert(
+      fc.asyncProperty(text, text, async (a, b) => {
+        await driver.write('mset', '{k}a', a, '{k}b', b);
+        expect(await driver.read('lcs', '{k}a', '{k}b')).toBe(expected(a, b));
+      }),
+    );
+  });
+
   it('lcs is limited by the budget, and by the size of its table as in Redis', () => {
     const keyspace = new MemoryKeyspace();
-    keyspace.run('mset', 'a', 'ab'.repeat(1000), 'b', 'b'.repeat(2000), 'huge', Buffer.alloc(1e5));
+    keyspace.run('mset', 'a', 'ab'.repeat(5000), 'b', 'b'.repeat(1e4), 'huge', Buffer.alloc(1e5));
     expect(() => keyspace.run('lcs', 'a', 'b', 'LEN')).toThrow(OVER_BUDGET);
     keyspace.budget = longBudget();
-    expect(keyspace.run('lcs', 'a', 'b', 'LEN')).toBe(1000);
+    expect(keyspace.run('lcs', 'a', 'b', 'LEN')).toBe(5000);
     expect(keyspace.run('lcs', 'huge', 'huge')).toMatch(/^-ERR Insufficient memory/);
   });
 });
