@@ -3,7 +3,7 @@
  *
  * For example, DBSIZE counts shard A, a RENAME moves a key from A to B, and DBSIZE then counts that key again
  * in B. So each replica notes when a command that creates or deletes several keys was last applied. The reader
- * asks all shards for their revisions before it reads, and for those notes afterward.
+ * learns each shard's revision before it reads the shard, and asks for those notes afterward.
  *
  * @see docs/internals/transactions.md#dbsize-and-keys
  */
@@ -23,6 +23,15 @@ export type KeySetReport = readonly [
   crossShardChange: number,
   /** The same for any command. */
   anyChange: number,
+];
+
+/** What RKV.WALK appends to its reply: the shard as it was when the page began. */
+export type PageMark = readonly [
+  firstBucket: number,
+  lastBucket: number,
+  revision: number,
+  /** 1 if the shard applied nothing while the page was read, and otherwise 0. */
+  isSnapshot: number,
 ];
 
 /** The commands that a read can see in part. A count reads each shard at once, and a listing page by page. */
@@ -63,11 +72,11 @@ export function databasesWithSeveral(keys: readonly { readonly database: number 
 
 /** Whether such a command may have been applied between two replies. The shards may have split or merged. */
 export function hasKeySetChanged(
-  before: readonly KeySetReport[],
+  before: readonly (KeySetReport | PageMark)[],
   after: readonly KeySetReport[],
   scope: ChangeScope,
 ): boolean {
-  const bucketsOf = ([first, last]: KeySetReport) => ({ first, last });
+  const bucketsOf = ([first, last]: KeySetReport | PageMark) => ({ first, last });
   return after.some((later) => {
     const [, , , , crossShardChange, anyChange] = later;
     const changedAt = scope === 'any' ? anyChange : crossShardChange;

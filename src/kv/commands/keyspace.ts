@@ -324,7 +324,8 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     ...rkvCommand('readonly'),
     complexity: 'O(N) with N keys examined',
     summary:
-      'Returns the next position, a page of keys in bucket order, and the number examined. SCAN is built on it.',
+      'Returns the next position, a page of keys in bucket order, the number examined, and the state of ' +
+      'the shard when the page began. SCAN and KEYS are built on it.',
     usage: 'position [LIMIT count] [TYPE type] [PREFIX prefix] [SLOT slot] [HASH hash]',
     accesses: (args) => [scanPrefix(parseWalk(args).prefix)],
     plan: (args) => ({ kind: 'bucket', bucket: parseWalk(args).position.bucket }),

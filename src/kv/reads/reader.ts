@@ -11,10 +11,10 @@ import { Phase } from '../../common/trace.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import type { ShardState } from '../../storage/store/types.js';
 import type { AppliedState } from '../apply.js';
-import { parseScan, parseWalk } from '../commands/keyspace.js';
+import { parseScan, parseWalk, type WalkOptions } from '../commands/keyspace.js';
 import { fromKeyId, keyIdBucket, type LockScope } from '../entry/intent.js';
 import { RESTORING } from '../handler/errors.js';
-import type { KeySetReport } from '../key-set.js';
+import type { KeySetReport, PageMark } from '../key-set.js';
 import { MAX_ABANDONED_LOADS } from '../loading/loader.js';
 import { isEmptyScope } from '../locks/lock-scope.js';
 import {
@@ -268,6 +268,19 @@ export class Reader {
     });
   }
 
+  /** RKV.WALK. Its mark spares KEYS a round of RKV.KEYSET, or both rounds if one page has all keys. */
+  async #walk(database: number, options: WalkOptions, time: ScanTime): Promise<ReadResult> {
+    const state = this.#state;
+    const { range, revision, applied } = state.descriptor;
+    const result = await scanBuckets(state, { ...options, database }, time);
+    if (result.kind !== 'reply') return result;
+    const after = state.descriptor;
+    // After a merge, the page may have gone on into the buckets that the shard has gained.
+    const last = Math.max(range.last, after.range.last);
+    const mark: PageMark = [range.first, last, revision, Number(after.applied.index === applied.index)];
+    return { kind: 'reply', reply: [...(replyOf(result) as WalkReply), mark] };
+  }
+
   #readKeyspace(
     { name, database, args }: CommandRequest,
     buckets: BucketRange,
@@ -296,7 +309,7 @@ export class Reader {
         return randomKey(state, request, time);
       }
       case 'rkv.walk':
-        return scanBuckets(state, { ...parseWalk(args), database }, time);
+        return this.#walk(database, parseWalk(args), time);
       case 'rkv.usage':
         return scanUsage(state, database, args, time);
       case 'rkv.scan':

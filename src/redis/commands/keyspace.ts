@@ -21,7 +21,7 @@ import {
   keyHash,
   type ScanPosition,
 } from '../../kv/handler/scan-cursor.js';
-import { hasKeySetChanged, type KeySetReport } from '../../kv/key-set.js';
+import { hasKeySetChanged, type KeySetReport, type PageMark } from '../../kv/key-set.js';
 import { commandRequest } from '../../kv/request.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { keyBucket, SLOTS_PER_BUCKET } from '../../shard/slot.js';
@@ -66,6 +66,8 @@ interface KeyPage {
   readonly examined: number;
   /** Null at the end of the scan. */
   readonly next: ScanPosition | null;
+  /** Undefined if a node of an earlier release has read the page. */
+  readonly mark: PageMark | undefined;
 }
 
 /** One SCAN or KEYS command. */
@@ -133,10 +135,10 @@ async function walk(
     if (value === null) continue;
     args.push(bulk(name), typeof value === 'number' ? formatInteger(value) : value);
   }
-  const [next, keys, examined] = unwrapReply<WalkReply>(
+  const [next, keys, examined, mark] = unwrapReply<readonly [...WalkReply, PageMark?]>(
     await execute({ name: 'rkv.walk', database, args }),
   );
-  return { keys, examined, next: next && decodePosition(next) };
+  return { keys, examined, mark, next: next && decodePosition(next) };
 }
 
 /** Returns up to `limit` keys of the slot, if it is in `share`. Uses database 0, as Redis Cluster does. */
@@ -171,10 +173,10 @@ async function readPage(
     PREFIX: prefix.length > 0 ? prefix : null,
     HASH: hash || null,
   };
-  const { keys, examined, next } = await walk(scan, client.database, position, options);
+  const { keys, examined, mark, next } = await walk(scan, client.database, position, options);
   // The shard may have gained buckets since the command started.
   const own = keys.filter((key) => isInBuckets(buckets, key));
-  return { keys: own, examined, next: next && clampToBuckets(buckets, next) };
+  return { keys: own, examined, mark, next: next && clampToBuckets(buckets, next) };
 }
 
 /** Adds the matching keys to the reply. Returns false once it exceeds its limit. */
@@ -240,13 +242,17 @@ async function listKeys(call: LocalCall, spool: ReplySpool): Promise<void> {
   const buckets = await listedBuckets(call, 'keys');
   const scan = { ...call, pattern: args[0] as Uint8Array, type: null, spool, buckets };
   let from = clampToBuckets(buckets, { bucket: 0, after: null });
-  const before = await readKeySets(scan);
-  while (from !== null) {
+  const marks: PageMark[] = [];
+  let pageCount = 0;
+  for (; from !== null; pageCount++) {
     const page: KeyPage = await readPage(scan, { position: from, hash: 0 }, PAGE_SIZE);
     if (!(await collect(scan, page))) return out.error(tooManyKeys(context.limits.keysReplyBytes));
+    if (page.mark !== undefined) marks.push(page.mark);
     from = page.next;
   }
-  if (!hasKeySetChanged(before, await readKeySets(scan), 'any')) return writeKeys(scan);
+  const [, , , isSnapshot] = marks[0] ?? [];
+  if (pageCount === 1 && isSnapshot === 1) return writeKeys(scan);
+  if (!hasKeySetChanged(marks, await readKeySets(scan), 'any')) return writeKeys(scan);
   spool.close();
   await withSpool((_, fresh) => listKeysUnderLock({ ...scan, spool: fresh }))(call);
 }
