@@ -34,6 +34,10 @@ const RECORD_CACHE_SHARE = 0.4;
 /** Cached pages, and the index of the record cache, count toward V8's heap limit. */
 const MAX_PAGE_CACHE_BYTES = 512 * MIB;
 const MAX_RECORD_CACHE_BYTES = 2048 * MIB;
+/** The names of about 300,000 keys. Each is a string that a full collection has to visit. */
+const MAX_KEY_LIST_BYTES = 32 * MIB;
+/** The names that scans cache may take this share of the free memory. */
+export const KEY_LIST_SHARE = 1 / 32;
 /** Limits the indexes and filters of open tables, which take about 1% of the data's size. */
 const TABLE_INDEX_SHARE = 0.25;
 const MAX_TABLE_INDEX_BYTES = 2048 * MIB;
@@ -63,6 +67,7 @@ export interface MemoryPlan {
   /** The largest sizes of the caches that borrow from `sharedBytes`. */
   readonly recordCacheBytes: number;
   readonly pageCacheBytes: number;
+  readonly keyListBytes: number;
   /** The most that the store's open tables take from `sharedBytes`. */
   readonly tableIndexBytes: number;
   /** How many applied log entries all shards together retain for slow followers. */
@@ -142,6 +147,7 @@ export function planMemory(options: Options, host: HostMemory): MemoryPlan {
     reserved,
     sharedBytes,
     pageCacheBytes: Math.floor(pageCacheBytes),
+    keyListBytes: Math.floor(Math.min(KEY_LIST_SHARE * sharedBytes, MAX_KEY_LIST_BYTES)),
     tableIndexBytes: Math.floor(Math.min(TABLE_INDEX_SHARE * sharedBytes, MAX_TABLE_INDEX_BYTES)),
     logEntries: Math.floor((LOG_INDEX_SHARE * sharedBytes) / LOG_INDEX_BYTES_PER_ENTRY),
     // The memory engine would only hold each record twice.

@@ -170,6 +170,7 @@ export class Driver {
     const { state: node } = await openState({
       store,
       keyCacheBytes: 256 * 1024,
+      keyListBytes: 256 * 1024,
       syncReadBudgetMs: Infinity,
       pageBytes: TINY_PAGE_BYTES,
       ...options.node,

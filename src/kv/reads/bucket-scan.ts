@@ -8,6 +8,7 @@ import { LRUCache } from 'lru-cache';
 import { replyOf, type WalkReply } from '../../api/reply.js';
 import { must } from '../../common/assert.js';
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
+import { yieldToEventLoop } from '../../common/clock.js';
 import type { Prng } from '../../common/prng.js';
 import { TimeSlice } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
@@ -40,6 +41,8 @@ const FIRST_PAGE_KEYS = 4;
 const EXPIRED_KEY_WEIGHT = 1 / 16;
 /** A page ends after this long. On cold data, looking for a rare prefix in every bucket could time out. */
 const MAX_PAGE_MS = 1000;
+/** A read from the key lists waits for nothing, so a page lets other requests run after this long. */
+const MAX_TURN_MS = 1;
 /** One read covers at most this many buckets, so that a page can end on time on cold data. */
 const MAX_READ_BUCKETS = 64;
 /** The first read with a prefix covers about this many keys, to find out how common the prefix is. */
@@ -169,7 +172,12 @@ export async function scanBuckets(
   let searchedKeys = 0;
   let foundKeys = 0;
   const slice = new TimeSlice(state.clock, MAX_PAGE_MS);
+  const turn = new TimeSlice(state.clock, MAX_TURN_MS);
   while (remaining > 0 && remainingBytes > 0 && cursor.bucket < BUCKETS && !slice.isSpent) {
+    if (turn.isSpent) {
+      await yieldToEventLoop(state.clock);
+      turn.restart();
+    }
     const { bucket } = cursor;
     if (!owns(state, bucket)) {
       // The bucket belongs to another shard. Return the keys found so far.

@@ -277,7 +277,12 @@ export class Reader {
     const after = state.descriptor;
     // After a merge, the page may have gone on into the buckets that the shard has gained.
     const last = Math.max(range.last, after.range.last);
-    const mark: PageMark = [range.first, last, revision, Number(after.applied.index === applied.index)];
+    const mark: PageMark = [
+      range.first,
+      last,
+      revision,
+      Number(after.applied.index === applied.index),
+    ];
     return { kind: 'reply', reply: [...(replyOf(result) as WalkReply), mark] };
   }
 

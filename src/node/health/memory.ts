@@ -2,7 +2,7 @@
 
 import type { MemoryStatus } from '../../api/status.js';
 import type { ChangeBuffer } from '../../cluster/backup/change-buffer.js';
-import { PAGE_CACHE_COST } from '../../config/memory.js';
+import { KEY_LIST_SHARE, PAGE_CACHE_COST } from '../../config/memory.js';
 import { meterInterpreters } from '../../kv/scripting/interpreter.js';
 import type { MemoryComponent } from '../../memory/budget.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
@@ -28,7 +28,7 @@ const SOURCES = {
 export function startMemoryAccounting(
   { memory, environment, logger, nodeOptions: { options } }: NodeContext,
   { replicas }: RaftStore,
-  { log, state: { pageCache, recordCache, tables, indexes } }: Storage,
+  { log, state: { pageCache, recordCache, keyListCache, tables, indexes } }: Storage,
   changeBuffer: ChangeBuffer,
 ): () => MemoryStatus {
   const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
@@ -50,9 +50,10 @@ export function startMemoryAccounting(
   if (environment.monitorMemory) meterInterpreters(memory);
   const { blockCache } = indexes;
   const borrowableBytes = (): number => memory.freeBytes - changeBuffer.borrowedBytes;
+  const smallCacheBytes = (): number => blockCache.cachedBytes + keyListCache.cachedBytes;
   // Each of the other two caches may borrow half of what is left.
   const cacheShareBytes = (): number =>
-    (borrowableBytes() - PAGE_CACHE_COST * blockCache.cachedBytes) / 2;
+    (borrowableBytes() - PAGE_CACHE_COST * smallCacheBytes()) / 2;
   const pageLimitBytes = (): number =>
     Math.min(
       pageCacheBytes,
@@ -61,11 +62,12 @@ export function startMemoryAccounting(
   memory.onRefresh(() => {
     changeBuffer.enforceLimit();
     blockCache.resize(Math.min(BLOCK_CACHE_SHARE * borrowableBytes(), pageCacheBytes));
+    keyListCache.resize(KEY_LIST_SHARE * borrowableBytes());
     pageCache.resize(pageLimitBytes());
     recordCache.resize(cacheShareBytes());
   });
   const borrowedBytes = (): number =>
-    PAGE_CACHE_COST * (pageLimitBytes() + blockCache.cachedBytes) +
+    PAGE_CACHE_COST * (pageLimitBytes() + smallCacheBytes()) +
     recordCache.cachedBytes +
     changeBuffer.borrowedBytes;
   // The memory engine's data comes on top of the limit.
@@ -81,6 +83,7 @@ export function startMemoryAccounting(
       ...memory.usage(),
       pageCache: pageCache.cachedBytes,
       recordCache: recordCache.cachedBytes,
+      keyListCache: keyListCache.cachedBytes,
       indexCache: blockCache.cachedBytes,
       changeBuffer: changeBuffer.bytes,
     },

@@ -163,6 +163,7 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     writeStallBytes: options.writeStallBytes,
     keyCacheBytes: memory.reserved.keyCache,
     recordCacheBytes: memory.recordCacheBytes,
+    keyListBytes: memory.keyListBytes,
     pageCacheBytes: memory.pageCacheBytes,
     tombstoneBytes: memory.reserved.tombstones,
     pageBytes: options.pageBytes,

@@ -135,7 +135,7 @@ async function walk(
     if (value === null) continue;
     args.push(bulk(name), typeof value === 'number' ? formatInteger(value) : value);
   }
-  const [next, keys, examined, mark] = unwrapReply<readonly [...WalkReply, PageMark?]>(
+  const [next, keys, examined, mark] = unwrapReply<WalkReply | readonly [...WalkReply, PageMark]>(
     await execute({ name: 'rkv.walk', database, args }),
   );
   return { keys, examined, mark, next: next && decodePosition(next) };

@@ -15,6 +15,7 @@ import type { KeyMetaCache } from './read/key-meta-cache.js';
 import type { PointReader } from './read/point-reader.js';
 import type { ReadValidator } from './read/read-validator.js';
 import type { RecordCache } from './read/record-cache.js';
+import type { KeyListCache, KeyLists } from './scan/key-lists.js';
 import type { ScanLimiter } from './scan/scan-limiter.js';
 import type { KeyRef, NodeStateHooks, ShardState } from './types.js';
 
@@ -37,6 +38,7 @@ export interface StoreContext {
   /** Avoids store reads for most absent keys. */
   readonly keyFilter: KeyFilter;
   readonly records: RecordCache;
+  readonly keyListCache: KeyListCache;
   readonly pages: PageStore;
   readonly points: PointReader;
   /** Memory for the clean keys in the shards' key maps. */
@@ -67,11 +69,12 @@ export interface CachedKeys {
 }
 
 /** The internal view of a `ShardStore` that its components work with. */
-export interface ShardAccess extends Pick<ShardState, 'descriptor'> {
+export interface ShardAccess extends Pick<ShardState, 'descriptor' | 'tryKeyRecord'> {
   readonly context: StoreContext;
   readonly counters: BucketCounters;
   readonly readValidator: ReadValidator;
   readonly keys: CachedKeys;
+  readonly keyLists: KeyLists;
   readonly detached: boolean;
   /** The bucket's storage prefix, or 0 if the shard does not own the bucket. */
   prefixForBucket(bucket: number): StoragePrefix;

@@ -58,6 +58,7 @@ import { PointReader } from './read/point-reader.js';
 import { ReadProbe } from './read/read-probe.js';
 import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
+import { KeyListCache } from './scan/key-lists.js';
 import { ScanLimiter } from './scan/scan-limiter.js';
 import { createThrottle, type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
 import { ShardStore, type ShardStoreContext } from './shard-store.js';
@@ -85,6 +86,8 @@ export interface NodeStateOptions extends FlusherOptions {
   readonly keyCacheBytes?: number;
   /** The largest size of the cache of key records. Default: none. */
   readonly recordCacheBytes?: number;
+  /** The largest size of the cache of key names. Default: none. */
+  readonly keyListBytes?: number;
   /** Size of the cache of tree pages. Default: 16 MiB. */
   readonly pageCacheBytes?: number;
   /** Memory for recent deletions. Default: 1 MiB. */
@@ -172,6 +175,8 @@ export class NodeState {
     const caches = createKeyCaches(options, opened.nextPrefix);
     const pages = new PageStore(options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
     const records = new RecordCache(options.recordCacheBytes ?? 0, options.hashSeed);
+    // Loading a list reads a whole bucket, and could meet damage that the scan itself would not.
+    const keyListBytes = store.tables?.isSalvaging ? 0 : (options.keyListBytes ?? 0);
     const tasks = new BackgroundTasks(clock, hooks.onFatal);
     this.#tasks = tasks;
     this.#debt = new CompactionDebt({ store, disk, tasks, replicas: this.#replicas }, readers);
@@ -203,6 +208,7 @@ export class NodeState {
       segments,
       ...caches,
       records,
+      keyListCache: new KeyListCache(clock, keyListBytes),
       pages,
       tombstones: new Tombstones(
         options.tombstoneBytes ?? DEFAULT_TOMBSTONE_BYTES,
@@ -542,6 +548,10 @@ export class NodeState {
 
   get recordCache(): ResizableCache {
     return this.#context.records;
+  }
+
+  get keyListCache(): Omit<ResizableCache, 'lookups'> {
+    return this.#context.keyListCache;
   }
 
   get pageCache(): ResizableCache {

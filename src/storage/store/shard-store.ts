@@ -30,6 +30,7 @@ import { describeDamage, encodeMarker, pageKey, type StoredTree } from './pages/
 import { KeyReader } from './read/key-reader.js';
 import type { ReadRecord } from './read/point-reader.js';
 import { ReadValidator } from './read/read-validator.js';
+import { KeyLists } from './scan/key-lists.js';
 import { scanShard } from './scan/key-scan.js';
 import { streamTable } from './scan/table-scan.js';
 import { prefixesByBucket } from './spans.js';
@@ -96,6 +97,7 @@ export class ShardStore implements ShardState, ShardAccess {
   readonly #current: Mutable<Descriptor>;
   readonly beforeSealHooks: (() => void)[] = [];
   readonly keys: KeyOverlay;
+  readonly keyLists: KeyLists;
   /** Storage prefix of each bucket, or 0 if not owned. Never modified in place. */
   prefixes: Uint32Array;
   /** Replicas merged in since the last flush began. The next flush deletes their descriptors. */
@@ -115,6 +117,7 @@ export class ShardStore implements ShardState, ShardAccess {
     this.#current = { ...descriptor };
     this.counters = counts;
     this.keys = new KeyOverlay(this, salt);
+    this.keyLists = new KeyLists(context.keyListCache, counts);
     this.unwritten = unwritten;
     this.aux = new AuxOverlay(context.overlay, counts);
     this.expiryIndex = new ExpiryIndex(this);
@@ -136,6 +139,7 @@ export class ShardStore implements ShardState, ShardAccess {
       this.prefixes = prefixesByBucket(this.#current.spans);
       // Invalidate cached metadata: buckets may leave, change elsewhere, and come back.
       this.keys.invalidateMetaCache();
+      this.keyLists.dropAll();
       this.readValidator.invalidate();
       this.context.onSpansChanged(this);
     }
@@ -280,6 +284,7 @@ export class ShardStore implements ShardState, ShardAccess {
 
   clearDatabase(database: number | null, revision: Revision, buckets = this.#current.range): void {
     this.#assertAlive();
+    this.keyLists.onClear(database, buckets);
     this.keys.clear(database, buckets);
     this.context.tombstones.onClear(database, buckets);
     this.counters.clearDatabase(database, revision, buckets);
@@ -418,6 +423,7 @@ export class ShardStore implements ShardState, ShardAccess {
  */
 function transferBuckets(from: ShardStore, to: ShardStore | null, firstBucket: number): void {
   to?.readValidator.inheritFrom(from.readValidator);
+  from.keyLists.dropAll();
   from.keys.transferTo(to?.keys ?? null, firstBucket);
   from.aux.transferTo(to?.aux ?? null, firstBucket);
   if (to !== null)

@@ -382,7 +382,8 @@ export class SimNode {
         const plan = planMemory(options, { machineBytes: Infinity });
         const bytes = this.deps.keyCacheBytes;
         const reserved = { ...plan.reserved, keyCache: bytes, tombstones: bytes };
-        return { ...plan, reserved, pageCacheBytes: bytes, recordCacheBytes: bytes };
+        const caches = { pageCacheBytes: bytes, recordCacheBytes: bytes, keyListBytes: bytes };
+        return { ...plan, reserved, ...caches };
       },
       cleanupBatchRecords: this.deps.gcBatchSize,
       syncReadBudgetMs: this.deps.syncReadBudgetMs,

@@ -58,7 +58,8 @@ it('KEYS never sees half of a RENAME between two pages of one shard', async () =
   delayReads(scenario, 1, 100);
   for (const [afterMs, rename] of [
     [150, 'b a'],
-    [250, 'a b'],
+    [150, 'a b'],
+    [250, 'b a'],
   ] as const) {
     const replies = send(scenario, 1, ['KEYS ?']);
     await scenario.advance(afterMs);
@@ -84,6 +85,18 @@ async function readUnderLoad(scenario: Scenario, read: string, pipeline: (i: num
   expect(new Set(writer.replies)).toEqual(new Set(['+OK']));
   return replies[0];
 }
+
+it('KEYS needs a single read if one page has all keys', async () => {
+  const { scenario } = await open(1);
+  const reads = scenario.cluster.nodes.map(({ running }) =>
+    vi.spyOn(running!.raftStore!.replicas.get(groupId(1))!, 'read'),
+  );
+  expect(await call(scenario, 1, ['KEYS *'])).toEqual([['b']]);
+  const names = reads
+    .flatMap(({ mock }) => mock.calls)
+    .flatMap(([{ work }]) => (work.kind === 'command' ? work.name : []));
+  expect(new Set(names)).toEqual(new Set(['rkv.walk']));
+});
 
 it('takes no lock for pipelines of single keys, for overwrites, or for other databases', async () => {
   const { scenario, locks } = await open(4);

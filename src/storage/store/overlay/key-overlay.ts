@@ -228,6 +228,7 @@ export class KeyOverlay implements CachedKeys {
    * Subtracts the old state from the counters. Returns the overlay bytes freed (negative if added).
    */
   #beginKeyChange(cachedKey: CachedKey, meta: KeyMeta | null): number {
+    this.#shard.keyLists.onChange(cachedKey, meta);
     const old = cachedKey.meta;
     if (old !== null) {
       const { bucket, database, key } = cachedKey;

@@ -2,6 +2,7 @@
  * Reads one page of an ordered key scan by merging the overlay with a cursor for each bucket. The
  * overlay and a store snapshot are captured at the same instant, so a concurrent flush can neither
  * hide nor duplicate a key. RKV.SCAN merges in key order, and SCAN and KEYS in bucket order.
+ * A bucket whose names are cached (key-lists.ts) needs no cursor: its keys take the overlay's place.
  */
 
 import TinyQueue from 'tinyqueue';
@@ -10,13 +11,14 @@ import { must } from '../../../common/assert.js';
 import {
   asBuffer,
   type ByteKey,
+  EMPTY_BYTES,
   fromByteKey,
   type Patch,
   toByteKey,
 } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
 import { contains } from '../../../shard/descriptor.js';
-import type { Revision, StoragePrefix } from '../../../shard/ids.js';
+import type { StoragePrefix } from '../../../shard/ids.js';
 import type { StoreIterator, StorePage, StoreSnapshot } from '../../engine/ordered-store.js';
 import { joinSegments, toSegment } from '../../tree/chunks.js';
 import { decodeTreeValue } from '../../tree/page.js';
@@ -29,6 +31,15 @@ import { commonIndexedPrefix } from '../read/key-filter.js';
 import { iterateShard, prefixesByBucket } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 import { type BucketRun, RECORDS_PER_SEEK, toRuns } from './bucket-runs.js';
+import type { KeyList } from './key-lists.js';
+import {
+  listedNames,
+  listedRecords,
+  MAX_LOOKUPS,
+  type MemoryKey,
+  pageOfNames,
+  UNREAD_META,
+} from './listed-keys.js';
 
 const MIN_REFILL_KEYS = 2;
 const MAX_REFILL_KEYS = 1000;
@@ -39,32 +50,14 @@ const RUN_SLACK_RECORDS = 8;
 const BUCKET_READ_AHEAD_BYTES = 128 * 1024;
 /** A page starts with a seek in every bucket. On cold data, one iterator would take seconds for them. */
 const MAX_ITERATORS = 4;
-
-/** Stands for the metadata of a record that was skipped, of which only `expiresAt` is known. */
-const UNREAD_META: KeyMeta = {
-  expiresAt: null,
-  type: 0,
-  flags: 0,
-  revision: 0 as Revision,
-  created: 0 as Revision,
-  size: 0,
-  crc: 0,
-  tree: null,
-};
+/** Limits the names that one read loads for the key lists. */
+const MAX_LOAD_BYTES = 1024 * 1024;
 
 /** An iterator that some of the cursors share. */
 interface SharedIterator {
   readonly iterator: StoreIterator;
   /** The cursor that has read last, and can therefore continue without a seek. */
   lastReader: BucketCursor | null;
-}
-
-interface OverlayKey {
-  readonly bucket: number;
-  readonly key: ByteKey;
-  readonly meta: KeyMeta | null;
-  /** Null if the key was deleted. The value is extracted only when the key is emitted. */
-  readonly record: Buffer | null;
 }
 
 interface Item {
@@ -75,18 +68,94 @@ interface Item {
 }
 
 export function scanShard(shard: ShardAccess, range: ScanRange): Promise<ScanPage> {
-  return shard.context.scans.run(range.deadline ?? null, () => readPage(shard, range));
+  // A walk that needs every key's metadata reads whole buckets, which the store does best.
+  const usesLists = range.byBucket
+    ? range.needsOnlyExpiry && !range.reverse
+    : range.count <= MAX_LOOKUPS;
+  const read = usesLists ? readWithLists : readFromStore;
+  return shard.context.scans.run(range.deadline ?? null, () => read(shard, range));
 }
 
-async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage> {
+function beginPage(shard: ShardAccess, range: ScanRange): void {
   const { buckets } = range;
   // Buckets may have left the shard while the request was queued.
   const isOwned = (bucket: number): boolean => shard.prefixForBucket(bucket) !== 0;
   if (shard.detached) throw replicaReplacedError();
   if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replicaReplacedError();
   range.onSnapshot?.();
-  const overlay = overlayKeys(shard, range);
-  const candidates = candidateBuckets(shard, range);
+}
+
+async function readFromStore(shard: ShardAccess, range: ScanRange): Promise<ScanPage> {
+  beginPage(shard, range);
+  const candidates = candidateBuckets(shard, range, nonemptyBuckets(shard, range));
+  return mergePage(shard, range, overlayKeys(shard, range), candidates);
+}
+
+/** Loads the lists that are worth it. Reads from the store only the buckets that still have none. */
+async function readWithLists(shard: ShardAccess, range: ScanRange): Promise<ScanPage> {
+  const { keyLists } = shard;
+  const { database, byBucket, selectivity = byBucket ? 1 : 0 } = range;
+  let found = findLists(shard, range);
+  const loads = keyLists.chooseLoads(found.candidates, database, selectivity);
+  if (loads.length > 0) {
+    await keyLists.load(loads, database, (buckets) => readAllKeys(shard, database, buckets));
+    found = findLists(shard, range);
+  }
+  const { lists, unlisted, candidates } = found;
+  if (shard.detached) throw replicaReplacedError();
+  const listed = byBucket ? listedNames(lists, range) : listedRecords(shard, lists, range);
+  if (listed === null) return readFromStore(shard, range);
+  beginPage(shard, range);
+  const dirty =
+    unlisted.length === 0 ? [] : overlayKeys(shard, range, (bucket) => !lists.has(bucket));
+  if (byBucket && dirty.length === 0 && candidates.length === 0) return pageOfNames(listed, range);
+  return mergePage(shard, range, listed.concat(dirty), candidates);
+}
+
+/** Divides the range's buckets into those with a list and those without, and finds the candidates among the latter. */
+function findLists(shard: ShardAccess, range: ScanRange) {
+  const now = shard.context.clock.monotonic();
+  const lists = new Map<number, KeyList>();
+  const unlisted: number[] = [];
+  for (const bucket of nonemptyBuckets(shard, range)) {
+    const list = shard.keyLists.get(bucket, range.database, now);
+    if (list === undefined) unlisted.push(bucket);
+    else lists.set(bucket, list);
+  }
+  return { lists, unlisted, candidates: candidateBuckets(shard, range, unlisted) };
+}
+
+/** Reads the keys for the lists of some nonempty buckets. Returns null if their names are too long. */
+async function readAllKeys(shard: ShardAccess, database: number, buckets: readonly number[]) {
+  const range: ScanRange = {
+    database,
+    from: EMPTY_BYTES,
+    to: null,
+    reverse: false,
+    count: Infinity,
+    bytes: MAX_LOAD_BYTES,
+    budgetMs: Infinity,
+    keysOnly: true,
+    needsOnlyExpiry: true,
+    byBucket: true,
+  };
+  if (shard.detached) throw replicaReplacedError();
+  const wanted = new Set(buckets);
+  const overlay = overlayKeys(shard, range, (bucket) => wanted.has(bucket));
+  const { items, done } = await mergePage(shard, range, overlay, buckets);
+  return done ? items : null;
+}
+
+/**
+ * Merges keys from memory with the stored keys of `candidates`. The store's view is opened before this
+ * first awaits, so the caller must have captured `overlay` in the same synchronous step.
+ */
+async function mergePage(
+  shard: ShardAccess,
+  range: ScanRange,
+  overlay: MemoryKey[],
+  candidates: readonly number[],
+): Promise<ScanPage & { items: Item[] }> {
   const skipsRecords = canSkipRecords(shard, range, candidates);
   const cursors = candidates.map((bucket) => new BucketCursor(shard, bucket, range, skipsRecords));
   if (cursors.length === 0 && overlay.length === 0) return { items: [], done: true };
@@ -148,22 +217,26 @@ function iteratorOptions(cursors: readonly BucketCursor[], { reverse, byBucket }
   return { readAheadBytes: BUCKET_READ_AHEAD_BYTES, ...bound };
 }
 
-/** The buckets that may have stored keys in the range, according to the counters and the key filter. */
-function candidateBuckets(shard: ShardAccess, range: ScanRange): number[] {
-  const { database } = range;
+function nonemptyBuckets(shard: ShardAccess, range: ScanRange): number[] {
   const { first, last } = range.buckets ?? shard.descriptor.range;
-  const indexedPrefix = commonIndexedPrefix(range.from, range.to);
-  const keyPrefix = indexedPrefix === null ? null : toByteKey(indexedPrefix);
   const buckets: number[] = [];
   for (let bucket = first; bucket <= last; bucket++) {
-    const storagePrefix = shard.prefixForBucket(bucket);
-    if (storagePrefix === 0 || shard.counters.keyCount(bucket, database) === 0) continue;
-    const mayHavePrefix =
-      keyPrefix === null ||
-      shard.context.keyFilter.mayContain(dataKey(storagePrefix, bucket, database, keyPrefix));
-    if (mayHavePrefix) buckets.push(bucket);
+    const isOwned = shard.prefixForBucket(bucket) !== 0;
+    if (isOwned && shard.counters.keyCount(bucket, range.database) > 0) buckets.push(bucket);
   }
   return buckets;
+}
+
+/** Those of the buckets that may have stored keys in the range, according to the key filter. */
+function candidateBuckets(shard: ShardAccess, range: ScanRange, buckets: number[]): number[] {
+  const indexedPrefix = buckets.length === 0 ? null : commonIndexedPrefix(range.from, range.to);
+  if (indexedPrefix === null) return buckets;
+  const keyPrefix = toByteKey(indexedPrefix);
+  return buckets.filter((bucket) =>
+    shard.context.keyFilter.mayContain(
+      dataKey(shard.prefixForBucket(bucket), bucket, range.database, keyPrefix),
+    ),
+  );
 }
 
 /** The length of a chunked string that a scan returns, or null for any other key. */
@@ -191,16 +264,20 @@ const replicaReplacedError = (): RkvError =>
   new RkvError('NOT_READY', 'the replica was replaced during a scan; retry the request');
 
 /** Captures the current state of the dirty keys in the range. */
-function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
+function overlayKeys(
+  shard: ShardAccess,
+  range: ScanRange,
+  includesBucket?: (bucket: number) => boolean,
+): MemoryKey[] {
   const from = toByteKey(range.from);
   const to = range.to === null ? null : toByteKey(range.to);
-  const found: OverlayKey[] = [];
+  const found: MemoryKey[] = [];
   const collect = (cachedKey: CachedKey): void => {
     if (range.buckets !== undefined && !contains(range.buckets, cachedKey.bucket)) return;
     if (cachedKey.database !== range.database || cachedKey.key < from) return;
     if (to !== null && cachedKey.key >= to) return;
     const { bucket, key, meta, record } = cachedKey;
-    found.push({ bucket, key, meta, record });
+    if (includesBucket?.(bucket) !== false) found.push({ bucket, key, meta, record });
   };
   const { nextFlush } = shard.context.overlay;
   for (const cachedKey of shard.keys.dirty) collect(cachedKey);
@@ -212,7 +289,7 @@ function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
   return found;
 }
 
-type Comparator = (a: OverlayKey | StoredKey, b: OverlayKey | StoredKey) => number;
+type Comparator = (a: MemoryKey | StoredKey, b: MemoryKey | StoredKey) => number;
 
 /** The order in which a scan returns its keys. */
 function comparatorFor({ reverse, byBucket }: ScanRange): Comparator {
@@ -227,7 +304,7 @@ class ScanPageBuilder {
   readonly #shard: ShardAccess;
   readonly #range: ScanRange;
   readonly #compare: Comparator;
-  readonly #overlay: TinyQueue<OverlayKey>;
+  readonly #overlay: TinyQueue<MemoryKey>;
   readonly #stored: TinyQueue<BucketCursor>;
   /** Null for a keys-only scan. */
   readonly #snapshot: StoreSnapshot | null;
@@ -241,7 +318,7 @@ class ScanPageBuilder {
   constructor(
     shard: ShardAccess,
     range: ScanRange,
-    overlay: OverlayKey[],
+    overlay: MemoryKey[],
     cursors: readonly BucketCursor[],
     snapshot: StoreSnapshot | null,
   ) {
@@ -250,7 +327,7 @@ class ScanPageBuilder {
     this.#snapshot = snapshot;
     const compare = comparatorFor(range);
     this.#compare = compare;
-    this.#overlay = new TinyQueue<OverlayKey>(overlay, compare);
+    this.#overlay = new TinyQueue<MemoryKey>(overlay, compare);
     this.#stored = new TinyQueue<BucketCursor>([], (a, b) =>
       compare(a.current as StoredKey, b.current as StoredKey),
     );
@@ -346,7 +423,7 @@ class ScanPageBuilder {
       if (first === stored && stored.value === null && !this.#range.keysOnly) return stored;
       const blockedOn = stored?.key === first.key ? this.#advanceCursor() : null;
       if (first === stored) this.#emit(stored, stored.meta, stored.value);
-      else this.#emitDirty(this.#overlay.pop() as OverlayKey);
+      else this.#emitDirty(this.#overlay.pop() as MemoryKey);
       if (blockedOn !== null) return blockedOn;
     }
   }
@@ -354,20 +431,18 @@ class ScanPageBuilder {
   /**
    * Picks the key that sorts first, preferring the overlay on a tie. At least one must be defined.
    */
-  #pickNext(dirty: OverlayKey | undefined, stored: StoredKey | undefined) {
+  #pickNext(dirty: MemoryKey | undefined, stored: StoredKey | undefined) {
     if (dirty === undefined) return stored as StoredKey;
     if (stored === undefined) return dirty;
     return this.#compare(dirty, stored) <= 0 ? dirty : stored;
   }
 
-  #emitDirty(dirty: OverlayKey): void {
-    const { key, meta, record } = dirty;
+  #emitDirty(dirty: MemoryKey): void {
+    const { key, meta, record, value = null } = dirty;
     if (meta === null) this.#deletedCount++;
-    if (meta === null || record === null) return;
-    const value = this.#range.keysOnly
-      ? null
-      : keyRecordValue(record.subarray(dataKeyLength(key.length)));
-    this.#emit(dirty, meta, value);
+    else if (this.#range.keysOnly) this.#emit(dirty, meta, null);
+    else if (record === null) this.#emit(dirty, meta, value);
+    else this.#emit(dirty, meta, keyRecordValue(record.subarray(dataKeyLength(key.length))));
   }
 
   async #readLarge(record: StoredKey): Promise<void> {
@@ -434,7 +509,7 @@ class ScanPageBuilder {
     return key.length + (this.#range.keysOnly ? 0 : (chunkedLength(meta) ?? meta.size));
   }
 
-  #emit({ bucket, key }: OverlayKey | StoredKey, meta: KeyMeta, value: Buffer | null): void {
+  #emit({ bucket, key }: MemoryKey | StoredKey, meta: KeyMeta, value: Uint8Array | null): void {
     this.#bytes += this.#sizeOf(key, meta);
     this.#items.push({ bucket, key: fromByteKey(key), meta, value });
   }
