@@ -45,6 +45,7 @@ const measureOn = (start: (context: BenchContext) => Promise<RespServer>, peer?:
     for (const { label, size, names } of passes) {
       const data = new Dataset(context.seed, size);
       await runner.clear();
+      await server.settle();
       for (const name of names) {
         const each = CASES[name]!(data);
         const workload = sizedName(name, label);
