@@ -340,7 +340,10 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: [
-      { file: 'test/cluster/txn/long/chunks.test.ts', test: 'keeps a new chunked string' },
+      {
+        file: 'test/sim/scenarios/staged-chunks.test.ts',
+        test: 'never applies a part of a string',
+      },
     ],
   },
 ];

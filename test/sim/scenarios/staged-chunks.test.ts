@@ -1,7 +1,8 @@
-/** The chunks that a crashed coordinator leaves behind, while their buckets move between replicas. */
+/** The chunks of long commands, above all those that a crashed coordinator leaves behind while their buckets move. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Resolver } from '../../../src/cluster/txn/resolver.js';
 import { META_GROUP } from '../../../src/shard/ids.js';
+import { ShardStore } from '../../../src/storage/store/shard-store.js';
 import { requestJob, requestMerge } from '../jobs.js';
 import type { Watcher } from '../node/observer.js';
 import { command } from './client.js';
@@ -111,4 +112,15 @@ describe.for(['snapshot', 'split', 'merge'] as const)('after a %s', (move) => {
       String(isPrepared ? LISTS * ELEMENTS : 0),
     );
   });
+});
+
+it('never applies a part of a string that a scan could return', async () => {
+  const scenario = await Scenario.open({ options: { shortCommandSteps: 3000 } });
+  await scenario.set('s', 'x'.repeat(6_000_000));
+  const putKey = vi.spyOn(ShardStore.prototype, 'putKey');
+  onTestFinished(() => putKey.mockRestore());
+  await scenario.execute(command('setrange', 's', '0', 'y'));
+  const sizes = putKey.mock.calls.flatMap(([, { tree }]) => tree?.bytes ?? []);
+  expect(sizes).not.toEqual([]);
+  expect(Math.min(...sizes)).toBeGreaterThan(6_000_000);
 });
