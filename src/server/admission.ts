@@ -152,7 +152,10 @@ interface AdmissionDeps {
   readonly writeCredits: GateCredits;
 }
 
-/** While shedding, a request is always refused if its client has left, and routed in mid-pipeline. */
+/**
+ * Whether a request may wait in the queue of a shedding limiter. The others are decided at once: one whose
+ * client has left is refused, and one in the middle of a pipeline is routed.
+ */
 const isUndecided = ({ requester }: Arrival): boolean =>
   !requester.hasLeft && !requester.isMidPipeline;
 

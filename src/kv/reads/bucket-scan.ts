@@ -54,8 +54,12 @@ interface BucketScan extends Readonly<WalkOptions> {
   readonly database: number;
 }
 
-const owns = (state: ShardState, bucket: number): boolean =>
-  contains(state.descriptor.range, bucket);
+/**
+ * A scan must ask again after every wait. A replica that has been merged away keeps its range, but its
+ * counters have moved to the other shard, so all its buckets would appear to be empty.
+ */
+export const owns = (state: ShardState, bucket: number): boolean =>
+  !state.detached && contains(state.descriptor.range, bucket);
 
 const ALL_KEYS = {
   from: EMPTY_BYTES,
@@ -342,5 +346,5 @@ export async function randomKey(
     }
     cursor = { bucket: first + ((cursor.bucket - first + 1) % count), after: null };
   }
-  return toResult(null);
+  return owns(state, first) && owns(state, last) ? toResult(null) : MOVED;
 }

@@ -268,7 +268,7 @@ export class Reader {
     });
   }
 
-  /** RKV.WALK. Its mark spares KEYS a round of RKV.KEYSET, or both rounds if one page has all keys. */
+  /** RKV.WALK. KEYS uses the mark to find out whether it may have seen half of a command. */
   async #walk(database: number, options: WalkOptions, time: ScanTime): Promise<ReadResult> {
     const state = this.#state;
     const { range, revision, applied } = state.descriptor;

@@ -4,7 +4,6 @@ import { bulk, type Reply } from '../../api/reply.js';
 import { MAX_USAGE_ROWS, Tally } from '../../api/usage.js';
 import { asBuffer } from '../../common/bytes.js';
 import { TimeSlice } from '../../common/steps.js';
-import { contains } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';
 import { storedBytes, TREE_STATS_BYTES } from '../../storage/store/encoding/records.js';
 import type { KeyMeta, ScanPage, ShardState } from '../../storage/store/types.js';
@@ -13,7 +12,7 @@ import { encodePosition } from '../handler/scan-cursor.js';
 import { TYPE_NAMES } from '../handler/txn.js';
 import type { ReadResult } from '../source/shard-source.js';
 import type { Args } from '../spec/spec.js';
-import { chooseBuckets, positionAfter, readPage } from './bucket-scan.js';
+import { chooseBuckets, owns, positionAfter, readPage } from './bucket-scan.js';
 import { MOVED, SCAN_LIMITS, type ScanTime } from './scan.js';
 
 /** These bound the reply. A page consists of several reads, and other requests run between them. */
@@ -44,8 +43,7 @@ export async function scanUsage(
   time: ScanTime,
 ): Promise<ReadResult> {
   const { position, prefix, separators } = parseUsage(args);
-  const owns = (bucket: number): boolean => contains(state.descriptor.range, bucket);
-  if (!owns(position.bucket)) return MOVED;
+  if (!owns(state, position.bucket)) return MOVED;
   const isSeparator = new Uint8Array(256);
   for (const byte of separators) isSeparator[byte] = 1;
   const [types, prefixes] = [new Tally(), new Tally()];
@@ -79,7 +77,7 @@ export async function scanUsage(
       if (largest.length > MAX_USAGE_ROWS) largest.pop();
     }
     cursor = page.done ? { bucket: last + 1, after: null } : positionAfter(page);
-  } while (owns(cursor.bucket) && prefixes.size < MAX_PAGE_PREFIXES && !slice.isSpent);
+  } while (owns(state, cursor.bucket) && prefixes.size < MAX_PAGE_PREFIXES && !slice.isSpent);
   const reply: Reply = [
     cursor.bucket < BUCKETS ? encodePosition(cursor) : null,
     types.rows(),

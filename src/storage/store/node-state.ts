@@ -373,7 +373,7 @@ export class NodeState {
     const shard = new ShardStore(this.#context, descriptor, counts, false);
     // Detach the old state. Any flush that includes it is queued ahead of the batch below.
     if (previous) {
-      previous.detached = true;
+      previous.detach();
       this.#replicas.shards.delete(group);
     }
     await this.#writer.write((batch) => {

@@ -66,7 +66,7 @@ export class ReplicaRegistry {
     for (const [shard, spans] of affected) {
       this.#abandonedSpans.push(...spans);
       if (shard.detached) continue;
-      shard.detached = true;
+      shard.detach();
       this.shards.delete(shard.descriptor.shard);
       if (shard.unwritten) this.descriptors.delete(shard.descriptor.shard);
     }
@@ -80,7 +80,7 @@ export class ReplicaRegistry {
   /** Detaches a replica. Changes already sealed by a flush are still written. */
   unregister(group: GroupId): ShardStore | undefined {
     const shard = this.shards.get(group);
-    if (shard !== undefined) shard.detached = true;
+    shard?.detach();
     this.shards.delete(group);
     this.descriptors.delete(group);
     this.flushedPositions.delete(group);

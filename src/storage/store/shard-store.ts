@@ -282,6 +282,12 @@ export class ShardStore implements ShardState, ShardAccess {
     this.markChanged(0);
   }
 
+  /** Called when the replica is replaced, dropped or merged away. */
+  detach(): void {
+    this.detached = true;
+    this.keyLists.dropAll();
+  }
+
   clearDatabase(database: number | null, revision: Revision, buckets = this.#current.range): void {
     this.#assertAlive();
     this.keyLists.onClear(database, buckets);

@@ -31,7 +31,7 @@ const TYPICAL_NAME_BYTES = 64;
 const BYTES_PER_RECORD = 2048;
 /** The most that one read of a scan spends on loading lists. */
 const MAX_LOAD_RECORDS = 8192;
-/** Small buckets are loaded together, up to this many keys. That blocks the event loop as long as a page does. */
+/** Small buckets are loaded together, up to this many keys. That is about as much work as a page. */
 const KEYS_PER_LOAD = 1000;
 /** What a scan may spend on a list, beyond the records that it would read anyway: a few seeks' worth. */
 const CREDIT_PER_VISIT = 128;
