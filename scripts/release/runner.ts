@@ -38,7 +38,7 @@ interface Result {
 interface Progress {
   readonly check: Check;
   readonly contentHash: string;
-  /** The results for `contentHash`. */
+  /** The results for `contentHash` on this version of Node.js. */
   readonly results: Result[];
 }
 
@@ -66,7 +66,9 @@ function readProgress(checks: readonly Check[], { repository, dir }: RunOptions)
     const contentHash = createHash('sha256')
       .update([check.name, check.command, ...tested].join('\0'))
       .digest('hex');
-    const results = recorded.filter((result) => result.contentHash === contentHash);
+    const results = recorded.filter(
+      (result) => result.contentHash === contentHash && result.node === process.versions.node,
+    );
     return { check, contentHash, results };
   });
 }
@@ -96,7 +98,11 @@ function runPending(all: readonly Progress[], commit: string, options: RunOption
     .toSorted((a, b) => countFailures(a) - countFailures(b));
   for (const { check, contentHash, results } of pending) {
     const startedAt = performance.now();
-    if (startedAt + (check.minutes ?? PART_MINUTES) * 60_000 > endAt) continue;
+    const expectedMinutes = check.minutes ?? PART_MINUTES;
+    if (startedAt + expectedMinutes * 60_000 > endAt) {
+      print(`${check.name}: left for the next run, because it may take ${expectedMinutes} minutes`);
+      continue;
+    }
     print(`${check.name}: running ${check.command}`);
     const passed = runCommand(check, commit, options);
     if (cleanCommit(repository) !== commit) {

@@ -1,5 +1,5 @@
 import { execSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { Scope } from '../../scripts/lib/scope.js';
@@ -68,7 +68,18 @@ it('succeeds only once every check has passed, and runs none twice', () => {
 
 it('starts only the checks that fit in the time', () => {
   const checks = [passing('long', { minutes: 100 }), passing('short')];
-  expect(setup().run(checks, { minutes: 60 })).toMatchObject({ code: 3, started: ['short'] });
+  const result = setup().run(checks, { minutes: 60 });
+  expect(result).toMatchObject({ code: 3, started: ['short'] });
+  expect(result.output).toContain('long: left for the next run, because it may take 100 minutes');
+});
+
+it('repeats a check that has passed on another version of Node.js', () => {
+  const { dir, run, read } = setup();
+  const checks = [passing('a')];
+  run(checks);
+  const result = { ...JSON.parse(read('results.jsonl')), node: '26.0.0' };
+  writeFileSync(join(dir, 'results.jsonl'), `${JSON.stringify(result)}\n`);
+  expect(run(checks)).toMatchObject({ code: 0, started: ['a'] });
 });
 
 it('repeats a check if its command or a file that it may depend on has changed', () => {
