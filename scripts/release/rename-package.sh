@@ -10,4 +10,5 @@ trap 'rm -rf "$work"' EXIT
 tar -C "$work" -xzf "$1"
 (cd "$work/package" && npm pkg set "name=$2")
 # The original's list of entries keeps their order and adds no directories.
-tar -tzf "$1" | tar -C "$work" -czf - -T - >"$3"
+tar -tzf "$1" >"$work/entries"
+tar -C "$work" -czf - -T "$work/entries" >"$3"
