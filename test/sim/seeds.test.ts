@@ -141,9 +141,15 @@ describe('the simulator', () => {
 
   it.for([
     ['clusters that start with one shard', oneShard(range(4, 8), range(21, 40))],
-    ['searches', range(5, 60).map((n) => FIRST_SEED.search + n)],
     ['faults that last a minute', MORE_LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
   ] as const)('finds no violation in more %s', { tags: ['nightly'] }, ([, seeds]) =>
     expectNoViolation(seeds),
+  );
+
+  // A search seed takes up to ten seconds of CPU, so each test runs only eight.
+  it.for([5, 13, 21, 29, 37, 45, 53])(
+    'finds no violation in more searches, from seed %i',
+    { tags: ['nightly'] },
+    (first) => expectNoViolation(range(first, first + 7).map((n) => FIRST_SEED.search + n)),
   );
 });
