@@ -1,5 +1,6 @@
 /** The parts of `npm run check release` and `npm run check benchmarks`. */
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { listFiles, ROOT, repositoryPath } from '../lib/paths.js';
 
 export interface Check {
@@ -14,13 +15,20 @@ export interface Check {
 }
 
 export const PART_MINUTES = 20;
-const NIGHTLY_PARTS = 5;
+const NIGHTLY_TAG = /(\[|tags: )'nightly'|@module-tag nightly/;
 
 /** About twice the measured time of a release check. The others have the default. */
 const MINUTES: Readonly<Record<string, number>> = {
+  'tarball/build-without-compiler': 5,
+  'tarball/git-with-compiler': 5,
   'tarball/git-without-compiler': 4,
+  'long/deployment/compose': 9,
+  'long/deployment/dns': 1,
   'long/deployment/ssh': 5,
+  'long/deployment/upgrade': 5,
   'long/disk-space': 1,
+  'long/example-clients': 2,
+  'long/fifty-nodes': 3,
   'long/follow': 6,
   'long/job-queue': 2,
   'long/many-shards': 1,
@@ -34,12 +42,22 @@ const isProseOrCi = (path: string): boolean =>
 
 const isTest = (path: string): boolean => path.endsWith('.test.ts');
 
+const isLong = (path: string): boolean => path.startsWith('test/long/');
+
+const listTestFiles = (): string[] => listFiles(`${ROOT}/test`).map(repositoryPath).filter(isTest);
+
+/** Turns `test/long/moves.test.ts` into `long/moves`. */
+const testName = (file: string): string => file.slice('test/'.length, -'.test.ts'.length);
+
+/** One check for each file that names the tag, so that the fix of one test repeats no other file. */
 const nightlyTests = (): Check[] =>
-  Array.from({ length: NIGHTLY_PARTS }, (_, i) => ({
-    name: `nightly/${i + 1}`,
-    command: `npm run test:nightly -- --shard ${i + 1}/${NIGHTLY_PARTS}`,
-    ignores: (path) => path.startsWith('test/long/'),
-  }));
+  listTestFiles()
+    .filter((file) => !isLong(file) && NIGHTLY_TAG.test(readFileSync(`${ROOT}/${file}`, 'utf8')))
+    .map((file) => ({
+      name: `nightly/${testName(file)}`,
+      command: `npm run test:nightly -- ${file}`,
+      ignores: (path) => path !== file && (isTest(path) || isLong(path)),
+    }));
 
 const tarballs = (): Check[] => [
   { name: 'tarball/with-compiler', command: 'npm run check tarball' },
@@ -56,11 +74,10 @@ const tarballs = (): Check[] => [
 
 /** One check for each file of the long tier, which includes the upgrades and the deployments. */
 const longTests = (): Check[] =>
-  listFiles(`${ROOT}/test/long`)
-    .map(repositoryPath)
-    .filter(isTest)
+  listTestFiles()
+    .filter(isLong)
     .map((file) => ({
-      name: file.slice('test/'.length, -'.test.ts'.length),
+      name: testName(file),
       command: `npm run test:long -- ${file}`,
       ignores: (path) => path !== file && (isTest(path) || isProseOrCi(path)),
     }));

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import { ROOT } from '../../scripts/lib/paths.js';
+import { listFiles, ROOT, repositoryPath } from '../../scripts/lib/paths.js';
 import { type Check, listBenchmarks, listReleaseChecks } from '../../scripts/release/checks.js';
 
 let checks: Check[];
@@ -17,10 +17,17 @@ it('has distinct names, which include the upgrade, the deployments and the soak 
       'long/rolling-upgrade',
       'long/deployment/kubernetes',
       'tarball/with-compiler',
-      'nightly/1',
+      'nightly/sim/seeds',
+      'nightly/load/long-commands',
     ]),
   );
   expect(checks.find(({ name }) => name === 'soak')?.command).toContain('--memory-mib');
+});
+
+it('finds every nightly test, because no helper applies the tag', () => {
+  const helpers = listFiles(join(ROOT, 'test')).filter((file) => /(?<!\.test)\.ts$/.test(file));
+  const mentions = helpers.filter((file) => /['"`]nightly['"`]/.test(readFileSync(file, 'utf8')));
+  expect(mentions.map(repositoryPath)).toEqual(['test/support/failure-reporter.ts']);
 });
 
 it('runs only scripts that exist', () => {
@@ -40,7 +47,15 @@ it('repeats a check after a change to the product, or to its own test', () => {
 it.each([
   ['docs/api.md', ['tarball', 'nightly']],
   ['test/long/deployment/debian.ts', ['tarball', 'long']],
+  ['test/support/dependencies.ts', ['tarball', 'nightly', 'long']],
 ])('repeats only the release checks that may use %s', (path, users) => {
   const repeated = listReleaseChecks().filter(({ ignores }) => !ignores?.(path));
   expect([...new Set(repeated.map(({ name }) => name.split('/')[0]))]).toEqual(users);
+});
+
+it('repeats no other test file after a change to one', () => {
+  const repeated = listReleaseChecks().filter(
+    ({ name, ignores }) => !name.startsWith('tarball/') && !ignores?.('test/sim/seeds.test.ts'),
+  );
+  expect(repeated.map(({ name }) => name)).toEqual(['nightly/sim/seeds']);
 });
